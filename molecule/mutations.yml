@@ -231,11 +231,11 @@
   file: plugins/module_utils/agent/commit_confirm/guard.py
   old: "if armed.run_id != run_id:"
   new: "if False:"
-- what: The role node does not save the configuration of services
+- what: The role node does not save the configuration
   scenario: node
-  file: roles/kube_nat/defaults/node.yml
-  old: "kube_nat_remember: null"
-  new: "kube_nat_remember: false"
+  file: roles/node/defaults/main.yml
+  old: 'node_remember: "{{ node_persistence }}"'
+  new: "node_remember: false"
 - what: A rollback does not restore the rules
   scenario: node
   file: plugins/module_utils/agent/commit_confirm/rollback.py
@@ -243,9 +243,9 @@
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: All nodes are in one batch
   scenario: fleet
-  file: playbooks/apply.yml
-  old: "query('nodenet_variable', 'fleet_batch_sizes')[0]"
-  new: "'100%'"
+  file: plugins/plugin_utils/change/write/batches.py
+  old: "if size <= 0:"
+  new: "if True:"
 - what: Nodes with the same changes do not share a group
   tests: tests/unit/plugin_utils/report/test_report.py
   test: test_hosts_with_equal_changes_share_a_line
@@ -378,8 +378,8 @@
   tests: tests/integration/change/window/test_protections.py
   test: test_the_role_writes_only_its_plan
   file: plugins/plugin_utils/change/look/node_plan.py
-  old: "refused_task(_node_problem(plan, modules, window))"
-  new: "None"
+  old: "if plan.results or window.settings.play.is_only_use:"
+  new: "if False:"
 - what: An exact name accepts other connections of its subject
   tests: tests/unit/plugin_utils/test_accepted_names.py
   test: test_an_exact_name_has_a_subject_connections_and_hosts

@@ -43,7 +43,7 @@
         that:
           - "'node-3: Run probe (command): fails on node-3' in playbook_run.stdout"
           - "'The node was rolled back' in playbook_run.stdout"
-          - "'node-4: 1 of 4 nodes' not in playbook_run.stdout"
+          - batches == ['1 of 4, node-1', '2 of 4, node-2', '3 of 4, node-3']
         fail_msg: "{{ playbook_run.stdout }}"
 
 - name: Test the new state of two nodes and the old state of the others
@@ -60,12 +60,10 @@
         playbook: apply
         playbook_vars: vars/changed.yml
 
-    - name: Check that a node with changes was the canary, and that the others followed in one batch
+    - name: Check that only the nodes with changes were written, and that one of them was the canary
       ansible.builtin.assert:
-        that: playbook_run.stdout is search(batches)
+        that: batches == ['1 of 2, node-3', '2 of 2, node-4']
         fail_msg: "{{ playbook_run.stdout }}"
-      vars:
-        batches: '(?s)node-3: 1 of 4 nodes((?!node-[124]).)*PLAY \[Apply\] .*node-\[1-2,4\]: 3 of 4 nodes'
 
 - name: Test the new state of all nodes
   ansible.builtin.import_playbook: ../shared/test_traffic.yml

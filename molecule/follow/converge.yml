@@ -7,7 +7,7 @@
       ansible.builtin.include_role:
         name: metal.nodenet.node
       vars:
-        node_cluster: "{{ cluster_files }}"
+        nodenet_cluster_file: "{{ cluster_files }}"
         # The program also restores flushed rules.
         persistence_heal: false
 

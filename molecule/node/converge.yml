@@ -3,11 +3,11 @@
   hosts: nodes
   become: true
   vars:
-    node_cluster: "{{ nodenet_cluster_file }}"
+    node_cluster: "{{ shared_directory }}/files/cluster.yml"
+    # The file of the inventory would replace node_cluster.
+    nodenet_cluster_file: null
     node_expect: [{from: pods, to: default/web, frontend: cluster_ip}]
     node_probe_expectations: true
-    # The healer runs every 2 seconds here, and each module waits for it. On a busy machine, that takes minutes.
-    nodenet_commit_confirm_timeout: 900
   roles: [metal.nodenet.node]
 
 - name: Check the reported status

@@ -10,9 +10,5 @@
     - name: Check the rules
       ansible.builtin.include_tasks: ../shared/tasks/check_rules_removed.yml
 
-# In another play, so that the handlers of the role have run.
-- name: Check the removal
-  hosts: nodes
-  tasks:
     - name: Check files and units
       ansible.builtin.include_tasks: ../shared/tasks/check_files_removed.yml

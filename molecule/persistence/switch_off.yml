@@ -17,9 +17,6 @@
         node_calico_nat: true
         node_persistence: false
 
-    - name: Reload systemd
-      ansible.builtin.meta: flush_handlers
-
     - name: Check that no unit is left
       ansible.builtin.command:
         argv: [systemctl, list-units, --all, --plain, --no-legend, nodenet-*]

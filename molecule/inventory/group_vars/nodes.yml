@@ -49,9 +49,13 @@ kube_nat_detect_local:
   mode: cluster_cidr
   cidrs: [10.244.0.0/16, "fd00:10:244::/48"]
 persistence_heal_interval: 2
+# The healer runs every 2 seconds here, and each module waits for it. On a busy machine, that takes minutes.
+nodenet_commit_confirm_timeout: 900
 
-# True if a module that the roles ran has reported a change.
+# True if the saved review of a check, or the saved result of a write, says that this node changes.
 roles_changed: >-
-  {{ [kube_nat_result, calico_nat_masq_result | default({}), calico_nat_floating_ip_result | default({}),
-      calico_nat_service_loop_block_result | default({}), calico_nat_host_ips_result | default({})]
-     | selectattr('changed', 'defined') | selectattr('changed') | length > 0 }}
+  {{ (saved_report.groups | selectattr('hosts', 'contains', inventory_hostname) | first).changed if ansible_check_mode
+     else saved_report.hosts[inventory_hostname].result == 'changed' }}
+saved_report: >-
+  {{ lookup('ansible.builtin.file', nodenet_dir ~ ('/review.json' if ansible_check_mode else '/result.json'))
+     | from_json }}
