@@ -95,24 +95,26 @@ def converge_command(settings: Settings, work: Path, containers: Mapping[str, st
     ``lists``: the variables with expectations, which packets check. ``skip_tags``: those that Molecule has set.
     """
     variables: dict[str, Any] = {name: [] for name in (*lists, *_OF_VERDICT)}
-    return _users_command("metal.nodenet.apply", settings, work, containers, variables, skip_tags)
+    return _users_command(settings, work, containers, variables, skip_tags)
 
 
 def review_command(settings: Settings, work: Path, containers: Mapping[str, str], accepted: Sequence[str],
                    skip_tags: Iterable[str]) -> list[str]:
     """Return the command that saves a review in ``work/nodenet``. ``accepted`` replaces ``nodenet_accept``."""
-    *command, playbook = _users_command("metal.nodenet.plan", settings, work, containers, {}, skip_tags)
+    # A pull request is expected to change the containers.
+    *command, playbook = _users_command(settings, work, containers, {"nodenet_fail_on": []}, skip_tags)
     if accepted:
         names = ", ".join(f"!unsafe {json.dumps(name, ensure_ascii=False)}" for name in accepted)
         (work / "accepted.yml").write_text(f"nodenet_accept: [{names}]\n", encoding="utf-8")
         command.append(f"--extra-vars=@{work / 'accepted.yml'}")
-    return [*command, "--check", "--diff", playbook] if settings.playbook else [*command, playbook]
+    return [*command, "--check", "--diff", playbook]
 
 
-def _users_command(default: str, settings: Settings, work: Path, containers: Mapping[str, str],
-                   variables: dict[str, Any], skip_tags: Iterable[str]) -> list[str]:
+def _users_command(settings: Settings, work: Path, containers: Mapping[str, str], variables: dict[str, Any],
+                   skip_tags: Iterable[str]) -> list[str]:
     if not settings.playbook:
-        return isolated_playbook(default, settings, work, containers, variables)
+        return isolated_playbook("metal.nodenet.apply", settings, work, containers, variables)
+    # The user's own tasks can pass this to a module. As an extra variable, it also replaces each source of the roles.
     variables.update(node_cluster=settings.cluster)
     *command, playbook = isolated_playbook(settings.playbook, settings, work, containers, variables)
     return [*command, f"--limit={_GROUP}", *(f"--tags={tag}" for tag in settings.tags),

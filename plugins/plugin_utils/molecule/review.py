@@ -79,7 +79,7 @@ class ChangeReview:
         check = partial(self._check, hosts, skip_tags)
         output: list[str] = []
         failure, path = check(settings, about, output.append)
-        other_tasks = changing_tasks(output) if settings.playbook else []
+        other_tasks = changing_tasks(output)
         if failure and settings.playbook and not _is_refusal(path and read_json(path)):
             # Many roles fail in check mode on a new host, for example for a service that they have not installed.
             # The first summary then has losses only for lack of that host, so only the error is shown.
@@ -169,7 +169,7 @@ class ChangeReview:
         except StepFailed as error:
             failure = error
         # A role other than node adds its name.
-        return failure, min(work.glob(f"nodenet/{of_report.NAME}*.json"), key=lambda path: path.stem, default=None)
+        return failure, min(work.glob("nodenet/review*.json"), key=lambda path: path.stem, default=None)
 
 
 def _with_first_cause(verdict: str, edits: Sequence[str], advice: Sequence[str], reasons: Sequence[str]) -> Failure:

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ...module_utils.messages import printable
-from ..change.report.containers import NAME
 from ..common.report.markdown import FOLD, UNFOLD, as_text, bullets, code_block
 from ..common.report.page.render import render_template
 from .checkout import Checkout, read_json
@@ -76,7 +75,7 @@ class ReviewFiles:
     """The files of one scenario."""
 
     def __init__(self, head: Checkout) -> None:
-        self.path, self._state = head.scenario / f"{NAME}.md", head.work / "result.json"
+        self.path, self._state = head.scenario / "review.md", head.work / "result.json"
 
     def read(self) -> ScenarioResult | None:
         """Return what an earlier step of this run has saved."""

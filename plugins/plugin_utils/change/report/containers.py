@@ -14,7 +14,6 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 VARIABLE = "NODENET_CONTAINER_REVIEW"
-NAME = "review"
 
 
 class ContainerReview(NamedTuple):

@@ -25,7 +25,6 @@ from ..pin.objects import fixed_part
 from ..pin.pins import stored_pins
 from ..pin.plan_file import write_plan
 from ..records.statistics import note_plan
-from . import containers
 from .fleet import Fleet, read_fleet
 from .formats import (
     change_data,
@@ -67,8 +66,7 @@ def report_fleet(fleet: Fleet, arguments: Mapping[str, Any], dest: Path | None,
     fail_on = plan_fails_on(arguments["fail_on"])
     paths = {}
     if dest:
-        name, window = (containers.NAME, {}) if fleet.containers else (PLAN_REPORT, arguments["window"])
-        paths = _write_plan(fleet, dest, name, arguments["snapshot"], window, preview)
+        paths = _write_plan(fleet, dest, PLAN_REPORT, arguments["snapshot"], arguments["window"], preview)
         cases = plan_cases(fleet, fail_on, bool(preview))
         paths.update(write_junit(dest, PLAN_REPORT, preview.cases(cases) if preview else cases,
                                  _about_plan(fleet, arguments["snapshot"], preview)))

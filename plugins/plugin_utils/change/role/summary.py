@@ -32,7 +32,6 @@ from ..records.host_changes import HostChanges
 from ..records.machines import noted_machines
 from ..records.statistics import review_statistics
 from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_records, remove_files
-from ..report import containers
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import hosts_have_failed, with_advice, write_command
@@ -61,7 +60,7 @@ def end_use(store: ReviewStore, use: ReviewedUse, waits: bool, unreached: Sequen
     [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))], unreached, machines=noted_machines())
     saved: tuple[list[str], str] = [], ""
     if use.own_name:
-        saved = _save_as(review, use.report_folder, [containers.NAME if review.fleet.containers else use.own_name])
+        saved = _save_as(review, use.report_folder, [use.own_name])
     elif use.report_folder:
         saved = _save(store, _of_command(store)[-1])
     show_review(store, review, *saved, is_last=bool(use.own_name))
