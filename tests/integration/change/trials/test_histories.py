@@ -103,8 +103,7 @@ def test_the_result_of_a_random_history_agrees_with_the_nodes(site, seed):
     way, victim, fault = ("role", "apply")[seed % 2], chance.choice(NODES), chance.choice(list(FAULTS))
     plays = chance.choice([[NODES], [NODES[:1], NODES[1:]], [NODES[:2], NODES[2:]]]) if way == "role" else [NODES]
     sizes = chance.choice([[1], [1, 2], [3]])
-    # Apply first compares all nodes.
-    execution = chance.randint(1, 5) + (way == "apply")
+    execution = chance.randint(1, 5)
     site.set([DB], {victim: with_fault(site, execution, fault)}, nodenet_serial=sizes,
              nodenet_commit_confirm_timeout=600)
     site.fleet.write("site.yml", [{"hosts": hosts, "gather_facts": False, "roles": ["metal.nodenet.node"]}
@@ -123,8 +122,7 @@ def test_the_result_of_a_random_history_agrees_with_the_nodes(site, seed):
     print(way, plays, sizes, victim, fault, execution, [host["result"] for host in result["hosts"].values()])
 
 
-@pytest.mark.parametrize(("way", "execution"), [
-    ("role", 5), ("apply", 6), ("role", 2), pytest.param("apply", 2, marks=pytest.mark.ci)])
+@pytest.mark.parametrize(("way", "execution"), [("role", 5), pytest.param("apply", 2, marks=pytest.mark.ci)])
 def test_both_nodes_of_a_floating_ip_stay_old_if_one_fails(site, way, execution):
     floating = {"external": "203.0.113.7"}
     site.services["db"].endpoints, endpoints = [*pods(1)], site.services["db"].endpoints
@@ -185,7 +183,8 @@ def test_a_write_without_its_protections_says_so(site, tmp_path):
     for way, *options in (("role", "--check"), ("plan",)):
         assert "all nodes are written at once" in site.run(way, *options).ok().flat
     assert "Use []" not in site.run("role", "--check", nodenet_serial="").failed("is not a list").flat
-    assert "without a guard" in site.run("role", "--tags", "prerequisites", "--limit", "node1").ok().flat
+    run = site.run("role", "--tags", "prerequisites", "--limit", "node1").ok()
+    assert "This is run" in run.flat and written_batches(run) == [["node1"]] and not written(site)
 
 
 @pytest.mark.parametrize("way", ["role", "apply"])

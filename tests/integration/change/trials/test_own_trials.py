@@ -64,7 +64,7 @@ class GuardedNode:
         rules = {**self._options(), **self.site.options["kube_nat_chains"], "node_name": "node1", "guard": "run-1"}
         result = self.node.run_module(steps, {
             "steps": [{"name": name, "module": name, "options": options}
-                      for name, options in (("commit_guard", guard), ("kube_nat_chains", rules))], "writes": 2,
+                      for name, options in (("commit_guard", guard), ("kube_nat_chains", rules))], "writes": True,
             "own_trials": own_trials.OwnTrials("run-1", "node1", {}, self.order, independent).as_data()},
             environment={"PYTHONPATH": str(SITE)})
         assert [step.get("msg") for step in result["step_results"].values()] == [None, None]

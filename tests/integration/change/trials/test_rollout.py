@@ -172,7 +172,8 @@ def test_a_pinned_run_stops_at_a_node_that_has_changed_since_the_look(site):
     site.set([DB], {"node1": {"nodenet_probes": [{"name": "flush", "from": "controller", "command": flush.split()}]}})
     site.run("role", "--check").ok()
     site.run("role", *PIN, nodenet_serial=3).failed("nodenet_serial was planned as")
-    site.run("role", *PIN).failed("refused node2 kube_nat_chains: the node has changed since", "not reached node3")
+    site.run("role", *PIN).failed("refused node2 the node has changed since the verdict: kube_nat_chains: ",
+                                  "not reached node3")
     assert written(site) == ["node1"] and not site.has_guards()
 
 

@@ -64,8 +64,7 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     site.set([DB, {"from": "nodes", "to": target(DEAD[4], 5432)}])
     site.run("role", "--check", *ONLY_NODE1).ok()
     assert not site.servers.clients
-    play = {"serial": [1, 2], "post_tasks": [{"ansible.builtin.assert": {"that": "kube_nat_result is changed"}}]}
-    run = site.run("role", "--diff", play=play).ok()
+    run = site.run("role", "--diff", play={"serial": [1, 2]}).ok()
     assert "2 expectations: 1 works, 1 failing before and after warning: node1 to 198.18.0.11:5432 was ref" in run.flat
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
     site.servers.clients.clear()
@@ -111,14 +110,31 @@ def test_the_canary_of_apply_is_a_node_that_changes(site):
 @pytest.mark.play
 @pytest.mark.ci
 @pytest.mark.parametrize(("options", "play", "reason"), [
-    ((), {"strategy": "free"}, "the strategy free"), (("--skip-tags", "always"), {}, "no guard is armed"),
-    ((), {"roles": ["metal.nodenet.kube_nat"]}, "the role kube_nat has no guard"),
-    (("-e", "nodenet_commit_confirm=false"), {}, "needs a guard"),
-    (("-e", "nodenet_strict=true"), {}, "needs a reviewed plan")])
+    ((), {"strategy": "free"}, "the strategy free"), (("-e", "nodenet_strict=true"), {}, "needs a reviewed plan")])
 def test_a_role_that_cannot_protect_the_write_refuses_it(site, options, play, reason):
     site.services["db"].endpoints = list(SPARE.values())
-    site.set([DB], kube_nat_cluster="cluster.json", kube_nat_state_dir="{{ node_state_dir }}")
+    site.set([DB])
     assert is_undone(site, "role", reason, options=(*options, *ONLY_NODE1), play=play)
+
+
+@pytest.mark.play
+@pytest.mark.ci
+@pytest.mark.parametrize(("options", "role"), [(("--skip-tags", "always"), "node"), ((), "kube_nat")])
+def test_skipped_tags_and_another_role_keep_the_protection(site, options, role):
+    site.services["db"].endpoints = list(DEAD.values())
+    site.set([DB])
+    assert is_undone(site, "role", "rolled back node1", "worked before the write", options=(*options, *ONLY_NODE1),
+                     play={"roles": [f"metal.nodenet.{role}"]})
+
+
+@pytest.mark.play
+def test_without_a_guard_a_broken_connection_stops_the_run_after_its_canary(site):
+    before = site.fleet.saves()
+    site.services["db"].endpoints = list(DEAD.values())
+    site.set([DB], nodenet_commit_confirm=False)
+    site.run("role").failed("worked before the write", "The node has no guard, and keeps its new rules",
+                            "not reached node[2-3]")
+    assert [name for name, rules in site.fleet.saves().items() if rules != before[name]] == ["node1"]
 
 
 @pytest.mark.play

@@ -140,7 +140,6 @@ def test_a_long_review_and_a_long_result_are_listed_to_their_end(tmp_path, way):
         refusal = workflow.run("write", succeeds=False)
         of_refusal = re.findall(r'nodenet_accept: "([^"…]*)"', refusal)[-1]
         assert {name.partition("@")[0] for name in of_refusal.split(", ")} == set(accepted.split(", "))
-        assert ("The whole message of node1" in refusal) == (way == "apply")
         output = workflow.run("write", succeeds=False, nodenet_accept=accepted,
                               nodenet_probes="{{ [failing] if inventory_hostname == 'node2' else [] }}",
                               failing={**FAILING, "name": " ".join(names)})

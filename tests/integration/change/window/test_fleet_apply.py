@@ -56,6 +56,11 @@ def foreign(fleet: Fleet) -> dict[str, Any]:
             for host, dumps in fleet.saves().items()}
 
 
+def own_files(fleet: Fleet) -> dict[str, str]:
+    """Return the variables that keep a removal away from the files of this machine."""
+    return {f"prerequisites_{name}_file": str(fleet.folder / f"{name}.conf") for name in ("sysctl", "modules")}
+
+
 def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[str]:
     """Run a command of the node agent."""
     state = fleet.state_dir(host)
@@ -69,7 +74,7 @@ def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[
 @pytest.mark.ci
 def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     fleet.set_variables(**CALICO, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
-                        node_prerequisites=False, persistence_units="never")
+                        node_prerequisites=False, persistence_units="never", **own_files(fleet))
     start, before = foreign(fleet), fleet.saves()
     # nodenet_plan may be set in the inventory, so plan must ignore it.
     fleet.playbook("plan", **PLAN).ok()
@@ -112,9 +117,9 @@ def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet
     fleet.playbook("plan").ok()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
     before = fleet.saves()
-    run = fleet.playbook("apply", **PLAN).failed("The input has changed since the plan: Service default/web1 is new",
-                                                 "No node was changed")
-    assert "TASK [Compare the node" not in run.stdout
+    run = fleet.playbook("apply", **PLAN, ansible_netns_name="nodenet-test-none")
+    run.failed("The input has changed since the plan: Service default/web1 is new", "No node was changed")
+    assert not any(run.count("unreachable").values())
     assert fleet.saves() == before
 
 
@@ -149,8 +154,8 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
     assert "rolled back node1 Run probe (command): never" in run.flat
     assert "\n2 nodes: 1 rolled back, 1 not reached\n\nCorrect the cause" in run.stdout.rpartition("PLAY RECAP")[2]
-    # The canary failed, so apply must not connect to the second node.
-    assert "node2" not in run.stdout.partition("PLAY [Apply]")[2].partition("PLAY RECAP")[0]
+    # The canary failed, so apply must only read the second node.
+    assert ":KUBE-" not in fleet.nodes["node2"].save("ipv4") and not (fleet.state_dir("node2") / "guard").exists()
     # No guard is left that would prevent another run.
     assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is None
 
@@ -158,7 +163,7 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
 @pytest.mark.play
 def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
     name = fleet.nodes["node1"].name
-    elsewhere = f"{{{{ 'nodenet-test-none' if (nodenet_probe | default({{}})).tcp is defined else '{name}' }}}}"
+    elsewhere = f"{{{{ 'nodenet-test-none' if (fleet_probe | default({{}})).tcp is defined else '{name}' }}}}"
     probe = {"name": "over TCP", "tcp": {"host": "127.0.0.1", "port": 9}, "retries": 1, "delay": 1}
     fleet.playbook("apply", "--limit", "node1", nodenet_probes=[probe], ansible_netns_name=elsewhere).failed(
         "probe over TCP: node1 is unreachable", "The node was rolled back.")
@@ -277,41 +282,33 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
 
 
 @pytest.mark.play
-def test_an_unreachable_canary_stops_the_run(fleet: Fleet) -> None:
-    for prerequisites in (False, True):
-        fleet.playbook("apply", ansible_netns_name="nodenet-test-none", node_prerequisites=prerequisites).failed(
-            "2 nodes: 1 unreachable, 1 not reached")
+def test_an_unreachable_node_stops_the_run(fleet: Fleet) -> None:
+    before, name = fleet.saves(), fleet.nodes["node2"].name
+    elsewhere = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{name}' }}}}"
+    fleet.playbook("apply", ansible_netns_name=elsewhere).failed("unreachable node1", "--limit 'all,!node1'")
+    assert fleet.saves() == before
+    fleet.playbook("apply", ansible_netns_name="nodenet-test-none").failed("2 nodes: 2 unreachable")
 
 
 @pytest.mark.play
-def test_a_later_play_reads_the_results_of_the_modules(fleet: Fleet) -> None:
-    check = {"ansible.builtin.assert": {"that": ["kube_nat_result.changed", "kube_nat_result.plan.chains.added > 0",
-                                                 "calico_nat_masq_result is skipped"]}}
-    site = fleet.write("site.yml", [{"import_playbook": "metal.nodenet.apply"},
-                                    {"hosts": "nodes", "gather_facts": False, "tasks": [check]}])
-    assert "All assertions passed" in fleet.run(str(site), "--limit", "node1").ok().stdout
+def test_the_batches_of_the_inventory_are_used(fleet: Fleet) -> None:
+    fleet.set_variables(nodenet_cluster_file="cluster.json", node_prerequisites=False, persistence_units="never",
+                        nodenet_serial=2, **own_files(fleet))
+    assert "Begin batch 1 of 1, node[1-2]" in fleet.playbook("apply").ok().stdout
+    assert "Begin batch 2 of 2, node2" in fleet.playbook("remove", nodenet_serial=1).ok().stdout
+    assert "Begin batch 1 of 1, node[1-2]" in fleet.playbook("remove").ok().stdout
 
 
 @pytest.mark.play
-def test_the_batches_of_the_inventory_are_used(tmp_path, nft_node):
-    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_cluster_file="cluster.json",
-                  node_prerequisites=False, nodenet_serial=2)
-    fleet.write("cluster.json", cluster(["10.244.1.5"]))
-    assert fleet.playbook("apply", "--check").ok().text.count("PLAY [Apply]") == 1
-    assert fleet.playbook("apply", "--check", nodenet_serial=1).ok().text.count("PLAY [Apply]") == 2
-
-
-@pytest.mark.play
-@pytest.mark.parametrize(("playbook", "play"), [("remove", "Remove"), ("ipvs_cleanup", "Clean up after IPVS mode")])
-def test_other_playbooks_use_the_batches_of_the_inventory(tmp_path, nft_node, playbook, play):
+def test_ipvs_cleanup_uses_the_batches_of_the_inventory(tmp_path, nft_node):
     fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_serial=2)
-    assert fleet.playbook(playbook, "--check").ok().text.count(f"PLAY [{play}]") == 1
+    assert fleet.playbook("ipvs_cleanup", "--check").ok().text.count("PLAY [Clean up after IPVS mode]") == 1
 
 
 @pytest.mark.play
 def test_files_in_the_working_directory_do_not_replace_the_tasks_of_apply(fleet: Fleet) -> None:
     root = Path(__file__).parents[4]
-    for path in (*(root / "roles/node/tasks/guard").iterdir(), *(root / "playbooks/tasks").iterdir()):
+    for path in (*(root / "roles/node/tasks").iterdir(), *(root / "playbooks/tasks").iterdir()):
         fleet.write(path.name, [{"ansible.builtin.fail": {"msg": f"the user's {path.name}"}}])
     fleet.write("own.yml", [{"ansible.builtin.fail": {"msg": "the probe fails"}}])
     run = fleet.playbook("apply", nodenet_probe_tasks="own.yml", node_probe_expectations=True,

@@ -145,10 +145,10 @@ def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
     site = Site(stack, tmp_path, way)
     site.export(without=["shop/cart"])
     site.set(**GATE)
-    for run in (site.review().failed(), site.write().failed()):
-        # After the recap, apply has a table with the result of each host.
-        before_recap = run.text.partition("PLAY RECAP")[0]
-        assert before_recap.count("are refused") + before_recap.count("the table shows which") == 1, run.text
+    review, write = site.review().failed(), site.write().failed()
+    # After the recap, a write has a table with the result of each host.
+    for run, text in ((review, review.text), (write, write.text.partition("PLAY RECAP")[0])):
+        assert text.count("are refused") == 1, run.text
         assert "Origin:" not in run.text and "Node[1-2]" not in run.text, run.text
     assert "<h1>The plan has losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 

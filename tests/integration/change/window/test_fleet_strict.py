@@ -49,7 +49,7 @@ def with_endpoints(*addresses: list[str]) -> dict[str, Any]:
 def test_a_strict_window_needs_a_plan_a_probe_and_a_guard(fleet: Fleet) -> None:
     before = fleet.saves()
     fleet.playbook("apply", nodenet_probes=[], nodenet_commit_confirm=False).failed(
-        "nodenet_strict: true needs a reviewed plan", "and a probe", "and a guard", "3 nodes: 3 not reached")
+        "nodenet_strict: true needs a reviewed plan", "and a probe", "and a guard", "3 nodes: 3 failed")
     assert fleet.saves() == before
 
 

@@ -209,7 +209,7 @@ def test_another_playbook_on_the_command_line_takes_neither_limit_nor_report_awa
     hang(fleet)
     run = run_playbook(fleet.folder, str(first), "metal.nodenet.apply", nodenet_serial=2, nodenet_node_timeout=LIMIT)
     run.failed(MESSAGE, "waiting for node2")
-    assert "2 nodes: 1 failed, 1 not reached" in run.stdout.partition("PLAY RECAP")[2].partition("PLAY RECAP")[2]
+    assert "2 nodes: 1 refused, 1 failed" in run.stdout.partition("PLAY RECAP")[2].partition("PLAY RECAP")[2]
 
 
 @pytest.mark.play

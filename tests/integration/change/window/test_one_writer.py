@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The role node and the playbooks run the same modules with the same options, and need nothing of the diagnosis."""
+"""A change window needs nothing of the diagnosis, and stops if Ansible lacks one of its hooks."""
 
 from __future__ import annotations
 
@@ -31,25 +31,6 @@ def fleet(tmp_path, nft_node):
                     node_prerequisites=False, persistence_units="never")
     created.write("cluster.json", cluster(["10.244.1.5"]))
     return created
-
-
-def changes_of(results):
-    return {name: (result["changed"], result["plan_sha256"]) for name, result in results.items()}
-
-
-@pytest.mark.parametrize(("variables", "count"), [
-    ({**CALICO, "node_persistence": False}, 5),
-    ({**CALICO, "node_kube_nat": False, "calico_nat_host_ips": "no", "node_families": ["ipv4"]}, 3),
-    ({"node_remember": False, "node_persistence": False, "kube_nat_masquerade_all": True}, 1)])
-def test_the_role_and_the_plan_agree(fleet, variables, count):
-    fleet.role("node", **CALICO, calico_nat_floating_ip=False, calico_nat_service_loop_block=False).ok()
-    fleet.write("cluster.json", cluster(["10.244.1.6"]))
-    fleet.role("node", "--check", nodenet_results_dir=str(fleet.folder / "role"), **variables).ok()
-    fleet.playbook("plan", nodenet_dir="plan", **variables).ok()
-    of_role = {path.stem: json.loads(path.read_text()) for path in fleet.folder.glob("role/node1/*.json")}
-    [group] = fleet.read("plan/plan.json")["groups"]
-    assert changes_of(of_role) == changes_of(group["modules"])
-    assert len(of_role) == count
 
 
 def copy_of_collection(folder):

@@ -123,7 +123,7 @@ def a_variable_of_the_gate_is_checked(site):
     site.review(nodenet_refuse="loss").failed("nodenet_refuse: 'loss' is not one of")
     assert site.is_refused("nodenet_refuse: 'loss' is not one of", nodenet_refuse="loss")
     text = site.write(nodenet_refuse=None, nodenet_fail_on=["changes"]).ok().flat
-    assert "nodenet_refuse is null" in text and "nodenet_fail_on: changes fails only metal.nodenet.plan" in text
+    assert "nodenet_refuse is null" in text and "nodenet_fail_on: changes fails only a review" in text
 
 
 def an_export_of_one_namespace_fails(site):
@@ -231,17 +231,19 @@ def test_the_plan_of_one_way_pins_the_other(make_site, current_endpoints):
 
 
 @pytest.mark.play
-def test_a_plan_in_the_inventory_does_not_pin_the_role_and_one_in_the_play_does(make_site):
+def test_a_plan_in_the_inventory_or_the_play_pins_the_role_and_a_review_renews_it(make_site):
     site = make_site("role")
+    site.set(nodenet_plan=site.plan)
     site.review().ok()
     site.export(pod=6)
-    site.set(nodenet_plan="reports/missing.json", nodenet_strict=True)
-    text = site.write().ok().flat
-    assert "in the inventory pins only metal.nodenet.apply" in text and "nodenet_strict: the role does not" in text
+    assert site.is_refused("not as planned")
+    site.review().ok()
+    site.write().ok()
+    site.set()
     site.export(pod=7)
     site.fleet.write("site.yml", [{**site.fleet.read("site.yml")[0], "vars": {"nodenet_plan": site.plan}}])
     assert site.is_refused("not as planned")
-    assert site.is_refused("nodenet_plan", "--start-at-task=Manage service rules")
+    assert site.is_refused("fleet_look", "--start-at-task=Judge and write the changes")
 
 
 @pytest.mark.play
@@ -251,7 +253,7 @@ def test_an_export_that_is_replaced_after_the_verdict_is_not_written(make_site):
     (site.folder / "cluster.json").rename(site.folder / "later.json")
     site.export(pod=6)
     # Ansible evaluates the condition of a role before each of its tasks.
-    replace = "node_review_ended is undefined or lookup('pipe', 'cp later.json cluster.json') is defined"
+    replace = "fleet_verdict is undefined or lookup('pipe', 'cp later.json cluster.json') is defined"
     play = {"hosts": "nodes", "gather_facts": False, "roles": [{"role": "metal.nodenet.node", "when": replace}]}
     site.fleet.write("site.yml", [play])
     site.write(**GATE).ok()
@@ -278,7 +280,8 @@ def test_a_refusal_stops_the_writes_of_a_play_that_ignores_it_or_has_left_the_re
 @pytest.mark.parametrize("variable", ["node_refuse", "nodenet_refuse", "calico_nat_refuse"])
 def test_a_removal_is_refused_and_accepted_like_any_loss(make_site, variable):
     site = make_site("apply")
-    site.set({"node2": {variable: ["losses"]}})
+    site.set({"node2": {variable: ["losses"]}}, prerequisites_sysctl_file=f"{site.folder}/sysctl.conf",
+             prerequisites_modules_file=f"{site.folder}/modules.conf")
     before = site.fleet.saves()
     run = site.fleet.playbook("remove").failed("Losses are refused")
     assert site.fleet.saves() == before
@@ -295,13 +298,14 @@ def test_a_task_shows_its_arguments_with_vvv(make_site):
 
 
 @pytest.mark.play
-def test_each_task_of_a_run_with_step_reads_the_node(make_site):
+def test_a_run_with_step_writes_the_node_as_it_is_after_the_verdict(make_site):
     site = make_site("role")
-    # Ansible evaluates the condition before each task. It flushes the rules after the look.
+    site.export(pod=6)
+    # Ansible evaluates the condition before each task. It flushes the rules between the look and the write.
     flush = f"lookup('pipe', 'ip netns exec {site.fleet.nodes['node1'].name} iptables -t nat -F')"
     role = {"role": "metal.nodenet.node",
-            "when": f"node_look is undefined or kube_nat_result is defined or {flush} is defined"}
+            "when": f"fleet_look is undefined or fleet_turn is defined or {flush} is defined"}
     site.fleet.write("site.yml", [{"hosts": "node1", "gather_facts": False, "roles": [role]}])
     subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", "--step"], cwd=site.folder, text=True,
                    input="y\n" * 50, check=True)
-    assert site.hosts_with("10.244.1.5") == list(HOSTS)
+    assert site.hosts_with("10.244.1.6") == ["node1"] and site.hosts_with("-A KUBE-POSTROUTING") == list(HOSTS)
