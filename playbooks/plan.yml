@@ -1,6 +1,6 @@
 ---
-# Summarises what apply.yml would change on each node. Changes no rules, but stores the cluster file in the
-# cache of the nodes. Writes the report plan.html, and plan.json, which apply.yml can enforce.
+# Runs the role metal.nodenet.node in check mode. Changes no rules, but stores the cluster file in the cache of the
+# nodes. Writes the report plan.html, and plan.json, to which a write can be pinned.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.plan
 #

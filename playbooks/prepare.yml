@@ -1,10 +1,12 @@
 ---
 # Installs packages, loads the kernel module br_netfilter and sets sysctls on all nodes. Run it before a change window.
-# Changes no rules. No rollback undoes it, so read roles/prerequisites/README.md first.
+# Changes no rules. It has batches and a guard, but nothing undoes it on a confirmed node, so read
+# roles/prerequisites/README.md first.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.prepare
 #
-# Variables: nodenet_hosts; those of the roles metal.nodenet.node and metal.nodenet.prerequisites.
+# Variables: nodenet_hosts; nodenet_serial, nodenet_commit_confirm and nodenet_commit_confirm_timeout, see apply.yml;
+# those of the roles metal.nodenet.node and metal.nodenet.prerequisites.
 - name: Prepare
   hosts: "{{ fleet_hosts }}"
   strategy: linear

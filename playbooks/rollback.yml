@@ -1,5 +1,5 @@
 ---
-# Undoes one guarded run of apply.yml or of the role node, confirmed or not.
+# Undoes one guarded run of a role or of apply.yml, confirmed or not.
 # See docs/runbook.md#roll-back-or-remove.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback

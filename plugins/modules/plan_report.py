@@ -19,7 +19,7 @@ description:
   - The modules record their results if the variable C(nodenet_results_dir) names a directory. A relative path is below
     Ansible's temporary directory of this run. With C(nodenet_results_only), a module that fails does not fail its task,
     and the output of the task contains no diff.
-  - With O(dest), it also writes the plan to C(plan.json), which the playbook C(metal.nodenet.apply) can enforce, and a
+  - With O(dest), it also writes the plan to C(plan.json), to which C(nodenet_plan) can pin a write, and a
     report to C(plan.html) and C(plan.md). The report first shows which options change, then what changes for traffic,
     then one diff for each group of hosts.
   - The page C(plan.html) needs no other file, no network and no JavaScript. It has a diagram for each service whose

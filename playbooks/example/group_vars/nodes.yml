@@ -20,10 +20,10 @@ node_name: "{{ inventory_hostname }}"
 
 # ---- the change window ----
 
-# Apply needs a reviewed plan and a probe. It refuses hosts that are no Nodes, and lost connections that the plan did
+# A write needs a reviewed plan and a probe. It refuses hosts that are no Nodes, and lost connections that the plan did
 # not show.
 nodenet_strict: true
-# The plan pins options, modes, pools and frontends. Apply reads the endpoints again before each batch.
+# The plan pins options, modes, pools and frontends. A write reads the endpoints again before each batch.
 nodenet_current_endpoints: true
 nodenet_probes:
   - name: the API server answers through its service

@@ -40,7 +40,7 @@ _RETRY_SECONDS = 0.1
 _PROXY_TABLE = "kube-proxy"
 _CONSEQUENCE = ("So this run uses the objects of the controller, whose pods and endpoints may be older than those of "
                 "the node's rules")
-_HOW_TO_UPDATE = "For newer ones, repair nodenet-follow, or let metal.nodenet.apply read the cluster from the API"
+_HOW_TO_UPDATE = "For newer ones, repair nodenet-follow, or read the cluster from the API with nodenet_cluster_api"
 
 
 class FollowedInput(NamedTuple):

@@ -43,7 +43,7 @@ from .window import States
 
 CALICO_NOT_PLANNED = Code(
     "calico-not-planned", INFO,
-    "Calico's rules differ, but plan and apply leave them out by default",
+    "Calico's rules differ, but reviews and writes leave them out by default",
     "Set node_calico_nat",
     whole_node=True)
 CALICO_NOT_FOUND = Code("calico-not-found", WARNING,
@@ -168,7 +168,7 @@ class Comparison(NamedTuple):
             lambda params: self._run(replace(detection, params=params), context, changing).result)
         if self._is_default_calico and result.changed:
             warnings.append(CALICO_NOT_PLANNED.message(
-                "plan and apply leave Calico's rules out unless you set node_calico_nat: true"))
+                "reviews and writes leave Calico's rules out unless you set node_calico_nat: true"))
         return Compared(result, services)
 
     def _run(self, detection: Detection[Any], context: RunContext, changing: Mapping[str, States]) -> Compared:

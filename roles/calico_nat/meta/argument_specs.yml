@@ -9,8 +9,6 @@ argument_specs:
         Each can be disabled.
       - Options that all modules share have the prefix C(calico_nat_). Options of
         one module have the name of its switch as prefix, for example C(calico_nat_masq_).
-      - The role saves the modules' results in C(calico_nat_masq_result), C(calico_nat_floating_ip_result),
-        C(calico_nat_service_loop_block_result) and C(calico_nat_host_ips_result).
     author:
       - The metal.nodenet authors
     options:

@@ -6,7 +6,6 @@ argument_specs:
     description:
       - Runs the module M(metal.nodenet.kube_nat_chains). Each option of the module
         is a variable with the prefix C(kube_nat_).
-      - The role saves the module's result in C(kube_nat_result).
     author:
       - The metal.nodenet authors
     options:

@@ -3,7 +3,8 @@ argument_specs:
   main:
     short_description: Manage all service and pod NAT rules of a node with one set of variables
     description:
-      - Runs the roles C(prerequisites), C(kube_nat), C(calico_nat) and C(persistence).
+      - Runs the steps of the roles C(prerequisites), C(kube_nat), C(calico_nat) and C(persistence). It judges the
+        changes of all hosts, and writes them in batches, under a guard.
       - Options that several roles share have the prefix C(node_). All other options keep the prefix of their role.
       - Lists of entries, such as C(calico_nat_floating_ip_mappings), also get the entries of all variables with the
         same name, two underscores and a suffix, such as C(calico_nat_floating_ip_mappings__web).
@@ -42,8 +43,9 @@ argument_specs:
         description:
           - Paths of files on the controller with the cluster's Kubernetes objects, see the option C(cluster) of the
             modules.
-          - The playbooks read these files, too, unless they have a source of their own such as C(nodenet_cluster_file).
-            They search a relative path in the working directory, and first in its directory C(files).
+          - Another source, such as C(nodenet_cluster_api) or the inventory plugin, wins unless this is an extra
+            variable. The playbooks search a relative path in the working directory, and first in its directory
+            C(files).
         type: list
         elements: path
       node_name: &node_name
@@ -116,9 +118,9 @@ argument_specs:
       node_refuse: &node_refuse
         description:
           - Effects on new connections that a run must not have, such as C([losses]). That value refuses the losses
-            in the summary of all modules and hosts. If the plan of a module has another listed effect, it fails before
-            it writes. The documentation of M(metal.nodenet.kube_nat_chains) lists all effects. The playbook apply
-            adds the effects in C(nodenet_refuse).
+            in the summary of all modules and hosts. Another listed effect also stops the run before it writes. The
+            documentation of M(metal.nodenet.kube_nat_chains) lists all effects. C(nodenet_refuse), C(kube_nat_refuse)
+            and C(calico_nat_refuse) add to this list.
         type: list
         elements: str
       node_accept: &node_accept
@@ -137,13 +139,13 @@ argument_specs:
         elements: dict
       node_probe_expectations: &node_probe_expectations
         description:
-          - Write a canary and then batches under a guard, open the connections of O(node_expect) before and after the
-            write, and roll back if one stops working. It is off unless you set it. See docs/expectations.md.
+          - Open the connections of O(node_expect) before and after each write, and roll back if one stops working. It
+            is off unless you set it. See docs/expectations.md.
         type: bool
       node_guard: &node_guard
         description:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the node. The modules write only while it
-            is armed.
+            is armed. It replaces the role's own guard, see docs/runbook.md#writes-without-a-guard.
         type: str
         default: ""
       node_expect_plans: &node_expect_plans

@@ -111,7 +111,7 @@ class Guards:
         """Raise ``ClusterFileError``, or add a note."""
         if not self._audit:
             raise ClusterFileError(f"{problem}. {advice}")
-        self.notes.append(f"{problem}. Plan and apply refuse this input")
+        self.notes.append(f"{problem}. A write would refuse this input")
 
     def lost_services(self, folder: SnapshotFolder, current: Collection[str], max_percent: int) -> list[str]:
         """Return the services that are missing since the last accepted snapshot, sorted. Refuse too many."""

@@ -21,14 +21,14 @@ from ..arguments import documented_arguments
 
 
 class Pin(Enum):
-    """Which values ``apply`` accepts besides that of its plan. They protect the nodes at least as well."""
+    """Which values a write accepts besides that of its plan. They protect the nodes at least as well."""
 
     ON = auto()
     OFF = auto()
     LOWER = auto()
     MORE_ENTRIES = auto()
     SMALLER_BATCHES = auto()
-    #: ``apply`` accepts no value at all, with or without a plan.
+    #: A write accepts no value at all, with or without a plan.
     UNSET = auto()
 
 
@@ -59,7 +59,7 @@ class PlaybookVariable(NamedTuple):
     protects: bool = False
     #: Whether it is among the settings of a window, see ``change/pin/window_settings.py``.
     in_window: bool = False
-    #: A variable of ``apply`` has a pin, or the reason why a value that differs from the plan's is harmless.
+    #: A variable of a write has a pin, or the reason why a value that differs from the plan's is harmless.
     pin: Pin | None = None
     harmless: str = ""
     #: The type of the items of a list: str, dict or raw.
@@ -128,10 +128,10 @@ VARIABLES: dict[str, PlaybookVariable] = {
         harmless=_GIVES_OBJECTS, may_be_empty=True),
     "nodenet_allow_empty": PlaybookVariable("bool", _READ_CLUSTER, {
         "plan": "accept a cluster without services, or one from which default/kubernetes or all Services of "
-                "kube-system have vanished. If true, it also sets kube_nat_allow_empty, in the roles too"},
+                "kube-system have vanished. If true, it also sets kube_nat_allow_empty"},
         _SNAPSHOT_OPTIONS["allow_empty"]["default"], harmless=_CHECKS_OBJECTS),
     "nodenet_max_service_loss_percent": PlaybookVariable("int", _READ_CLUSTER, {
-        "plan": "fail if more than this percentage of the services has disappeared since the last plan or apply"},
+        "plan": "fail if more than this percentage of the services has disappeared since the last run"},
         _SNAPSHOT_OPTIONS["max_service_loss_percent"]["default"], protects=True, harmless=_CHECKS_OBJECTS,
         limits=(0, 100)),
     "nodenet_service_cidrs": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
@@ -149,8 +149,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
                  "show, and any misspelled variable"}, default=False, pin=Pin.ON),
     "nodenet_plan": _setting("path", "apply", {
         "apply": "path of a plan.json, or of the review.json of a role, or the statistic nodenet_review_plan. If "
-                 "anything that it pins has changed, the run fails before it changes a node. Without it, apply "
-                 "writes whatever the cluster requires"},
+                 "anything that it pins has changed, the run fails before it changes a node. Without it, the run "
+                 "writes whatever the cluster requires. Check mode ignores a value of the inventory"},
         harmless="it names the plan", may_be_empty=True),
     "nodenet_current_endpoints": _setting("bool", "plan apply", {
         "plan": "list endpoints that have moved in a line of their own, and make a plan that stays valid when more of "
@@ -180,8 +180,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
                          "in each directory of nodenet_proposed, for the base and the head"}, may_be_empty=True),
     "nodenet_refuse": _setting("list", "plan apply remove molecule_init", {
         "plan": "effects on connections that fail the plan. With losses, it fails if the summary has a red line",
-        "apply": "effects on connections that this run must not have, such as [losses]. A node with such changes "
-                 "keeps its old rules. See docs/plans.md. It adds to node_refuse and kube_nat_refuse"},
+        "apply": "effects on connections that this run must not have, such as [losses]. See docs/plans.md. It adds "
+                 "to node_refuse, kube_nat_refuse and calico_nat_refuse"},
         pin=Pin.MORE_ENTRIES, choices=REFUSABLE),
     "nodenet_accept": _setting("list", "plan apply remove", {
         "plan": "subjects whose losses and unknown changes are not refused, as the summary prints them, such as "
@@ -189,19 +189,19 @@ VARIABLES: dict[str, PlaybookVariable] = {
                 "node_accept. See docs/plans.md",
         "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown"},
         protects=False, harmless=_ACCEPTS_SHOWN),
-    "nodenet_serial": _setting("list", "apply remove ipvs_cleanup", {
+    "nodenet_serial": _setting("list", "apply prepare remove ipvs_cleanup", {
         "apply": "sizes of the batches. Unless you set it, no batch has more nodes than Ansible has forks. In the "
                  "inventory, the value of the first host counts"},
         default=[1, "20%", "100%"], per_host=False, pin=Pin.SMALLER_BATCHES, form=_BATCH_SIZE),
-    "nodenet_commit_confirm": _setting("bool", "apply", {
+    "nodenet_commit_confirm": _setting("bool", "apply prepare", {
         "apply": "use a guard. Without it, a node keeps its new rules even if a probe fails, and rollback.yml cannot "
-                 "undo the run"}, default=True, pin=Pin.ON),
-    "nodenet_commit_confirm_timeout": _setting("int", "apply", {
+                 "undo the run. See docs/runbook.md#writes-without-a-guard"}, default=True, pin=Pin.ON),
+    "nodenet_commit_confirm_timeout": _setting("int", "apply prepare", {
         "apply": "seconds until an unconfirmed node rolls back. The default is multiplied if a batch has more nodes "
                  "than Ansible has forks"}, default=120, pin=Pin.LOWER, limits=(5, _DAY)),
     "nodenet_node_timeout": PlaybookVariable("int", _ON_NODES, {
-        "plan": "in every playbook, the seconds after which a node that has not finished one command or file transfer "
-                "has failed. See docs/limits.md",
+        "plan": "the seconds after which a node that has not finished one command or file transfer has failed, in "
+                "every playbook and in the role node. See docs/limits.md",
         "apply": "as in plan.yml, but the default is at least twice nodenet_commit_confirm_timeout. Without this "
                  "variable, a node that hangs fails before the guards of its batch expire, and the run rolls the "
                  "others back. If you set it, keep it well below the guard's timeout"},
@@ -271,7 +271,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
 
     # Files, and the other playbooks.
     "nodenet_dir": PlaybookVariable("path", f"{_READ_CLUSTER} merge_reports rollback demo", {
-        "plan": "directory on the controller for snapshots and plans"},
+        "plan": "directory on the controller for snapshots, plans and results"},
         computed_default=".nodenet in the directory of the inventory", harmless="it only says where files are kept"),
     "nodenet_archive": PlaybookVariable("path", "collect", {"collect": "the path of the archive"},
                                         computed_default="collected.tar.gz in nodenet_dir"),
