@@ -48,7 +48,7 @@ def options(prefix, entries):
         for alias in (name, *entry.get("aliases", ())):
             yield prefix + alias
             yield from (f"{prefix}{alias} accepts {choice}" for choice in choices or (
-                map(layout_of, ["auto", *PROXY_VERSIONS]) if name.endswith("layout") and "default" in entry else ()))
+                map(layout_of, ["auto", *PROXY_VERSIONS]) if name.endswith("layout") and " returns " not in prefix else ()))
             if entry.get("default") is not None:
                 yield f"{prefix}{alias} defaults to {json.dumps(entry['default'])}"
         yield from (f"{prefix}{name} variable {one['name']}" for one in entry.get("vars", ()))
@@ -79,7 +79,7 @@ def beyond_ansible_doc():
 def playbooks():
     """Yield the playbooks, their variables, and those that their comments describe and their tasks use."""
     files = [path for pattern in ("*.yml", "tasks/*", "vars/*") for path in (TOP / "playbooks").glob(pattern)]
-    files += TOP.glob("roles/node/tasks/guard/*")
+    files += TOP.glob("roles/node/tasks/*")
     yield from (f"playbook {path.stem}" for path in files if path.parent.name == "playbooks")
     lines = [line for path in files for line in path.read_text().splitlines()]
     described, used = ({name for line in lines if line.lstrip().startswith("#") == comment

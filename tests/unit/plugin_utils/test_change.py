@@ -65,7 +65,7 @@ def test_misspelled_variables_are_found():
              "nodenet_failon": "nodenet_fail_on", "node_persistance": "node_persistence"}
     public = re.findall(r"\w+", (TOP / "tests/upgrade/public_names.txt").read_text())
     others = ["node_exporter_version", "node_taints", "node_ip", "nodenet_node", "nodenet_inventory_cluster",
-              "nodenet_verify_0123456789ab", "kube_nat_result", "nodenet_results_dir"]
+              "nodenet_verify_0123456789ab", "nodenet_results_dir"]
     assert dict(misspelled([*meant, *public, *others])) == meant
 
 
@@ -75,5 +75,4 @@ def test_the_variables_of_the_collection_are_known():
     actions = {path.stem for path in TOP.glob("playbooks/*_plugins/*.py")}
     assert dict(misspelled(words - actions)) == {}
     listed = re.findall(r"^playbook variable (\w+)", (TOP / "tests/upgrade/public_names.txt").read_text(), re.MULTILINE)
-    # The playbook sets nodenet_probe for each probe.
-    assert set(listed) - {"nodenet_probe"} == PLAYBOOK_VARIABLES
+    assert set(listed) == PLAYBOOK_VARIABLES

@@ -44,7 +44,7 @@ def options(name, **lists):
 
 
 def test_the_tables_name_variables_that_exist():
-    assert all(role_variables(module)[option] == [name] for name, (module, option) in ENTRY_LISTS.items())
+    assert all(role_variables(module)[option] == name for name, (module, option) in ENTRY_LISTS.items())
     assert all(map(is_public, PROTECTING))
 
 

@@ -12,6 +12,7 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.template import Templar
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.entry_lists import ENTRY_LISTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.references import References, has_fact
@@ -19,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.rol
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
     audit_options,
+    role_options,
     task_options,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
@@ -30,8 +32,7 @@ from support.harness.ansible_versions import trust_as_template
 from support.harness.fleet import TOP
 
 KUBE = "kube_nat_chains"
-ROLE = {"nodenet_role_options": True}
-NODE = {**ROLE_DEFAULTS, **ROLE, "nodenet_node_options": True, "node_calico_nat": True}
+NODE = {**ROLE_DEFAULTS, "node_calico_nat": True}
 CIDRS = "calico_nat_service_loop_block_cidrs"
 
 
@@ -41,7 +42,7 @@ def variables(**values):
 
 
 def in_node(module, **values):
-    return task_options(module, {}, variables(**{**NODE, **values})).values
+    return role_options(module, {}, variables(**{**NODE, **values})).values
 
 
 @pytest.mark.parametrize(("module", "option", "variable"), LIST_OPTIONS)
@@ -50,18 +51,15 @@ def test_module_roles_and_audit_agree_on_each_list(module, option, variable):
     def of_module(values):
         return task_options(module, dict(zip([option], values.values())), variables()).values
 
-    def of_roles(values):
-        return task_options(module, {}, variables(**ROLE, **values)).values
-
     def of_node(values):
-        check_node_values(variables(**{**NODE, **values}))
+        check_node_values(variables(**{**NODE, **values}), MODULE_ORDER)
         return in_node(module, **values)
 
     def of_audit(values):
         return audit_options(module, variables(**values)).values
 
     names = [variable, f"{variable}__web"] if variable in ENTRY_LISTS else [variable]
-    readers = [of_module, of_roles, of_node] if option == "refuse" else [of_module, of_roles, of_node, of_audit]
+    readers = [of_module, of_node] if option == "refuse" else [of_module, of_node, of_audit]
     for read, name, kind in ((read, name, kind) for read in readers for name in names for kind in VALUES):
         # Ansible evaluates the arguments of a task itself.
         if (read, kind) == (of_module, "undefined"):
@@ -96,7 +94,7 @@ def test_ansible_accepts_null_for_each_list_of_a_role(path):
      "node_name: the value uses facts, but no")])
 def test_the_check_before_a_run_and_the_modules_refuse_the_same(values, message):
     with pytest.raises(AnsibleActionFail, match=re.escape(message)):
-        check_node_values(variables(**{**NODE, **values}))
+        check_node_values(variables(**{**NODE, **values}), MODULE_ORDER)
     with pytest.raises(AnsibleActionFail, match=re.escape(message)):
         in_node("service_loop_block" if CIDRS in message else KUBE, **values)
 
@@ -113,20 +111,19 @@ def test_the_module_gets_the_blanks_of_the_user_and_not_those_of_the_defaults():
     assert options["cidrs"] == ["10.0.0.0/8", ""]
     names = [(blank["name"], blank["path"]) for blank in options["blanks"] if blank["name"] != "node_name"]
     assert names == [(f"{CIDRS}__a", ["cidrs"]), (f"{CIDRS}__b[0]", ["cidrs", 1])]
-    assert "blanks" not in task_options(KUBE, {}, Variables(NODE, Templar(None, variables=NODE))).values
+    assert "blanks" not in role_options(KUBE, {}, Variables(NODE, Templar(None, variables=NODE))).values
 
 
 def test_the_check_leaves_out_what_the_run_does_not_use_or_cannot_know_yet():
-    check_node_values(variables(**{CIDRS: "{{ mistyped }}"}))
-    check_node_values(variables(node_calico_nat=True, calico_nat_dataplane="{{ kube_nat_result.detected.mode.value }}"))
+    check_node_values(variables(**{CIDRS: "{{ mistyped }}"}), [KUBE])
     check_playbook_values(variables(nodenet_plan="{{ given_later }}"))
     for name in ("nodenet_hosts", "nodenet_cluster_file"):
         with pytest.raises(AnsibleActionFail, match=f"{name}: 'mistyped' is undefined"):
             check_playbook_values(variables(**{name: "{{ mistyped }}"}))
     with pytest.raises(AnsibleActionFail, match="value of node_families must be one or more of"):
-        check_node_values(variables(node_families=["ip4"]))
+        check_node_values(variables(node_families=["ip4"]), [KUBE])
     with pytest.raises(AnsibleActionFail, match="node_persistence: null"):
-        check_node_values(variables(node_persistence=None))
+        check_node_values(variables(node_persistence=None), [KUBE])
 
 
 @pytest.mark.parametrize(("value", "expected"), [

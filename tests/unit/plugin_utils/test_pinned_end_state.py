@@ -23,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import BEFORE_RULES
 from ansible_collections.metal.nodenet.plugins.module_utils.system.system_change import PACKAGE, SystemChange
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look import system_changes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord, StepResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.end_state import (
     END_STATES,
     end_state_pins,
@@ -85,10 +85,10 @@ def test_each_use_of_the_role_has_its_own_end_state(use: int, item: HostItem) ->
 def test_a_kernel_module_that_a_package_may_bring_is_reviewed(monkeypatch: pytest.MonkeyPatch,
                                                               packages: list[SystemChange]) -> None:
     monkeypatch.setattr(system_changes, "_packages", lambda *_arguments: packages)
-    found = SimpleNamespace(result={MISSING: {"required": [], "optional": [BR_NETFILTER]}})
-    record = HostRecord("node1", steps=[BEFORE_RULES])
-    modules: Any = SimpleNamespace(record=record, removal_arguments=dict, steps=SimpleNamespace(
-        options=lambda _step: Options({}, {}), result=lambda *_arguments, is_check: found))
+    monkeypatch.setattr(system_changes, "run_package_manager", lambda *_arguments, is_check: {})
+    lacking = StepResult({"packages": []}, {MISSING: {"required": [], "optional": [BR_NETFILTER]}})
+    record = HostRecord("node1", results={BEFORE_RULES: lacking})
+    modules: Any = SimpleNamespace(record=record)
     system_changes.note_system_changes(modules)
     assert ("kernel module br_netfilter" in [change.title for change in record.system_changes]) == bool(packages)
     loading = [item._replace(is_required=True) for item in state_after_packages(PrepareOptions())]
@@ -120,10 +120,10 @@ def test_a_stale_pin_says_whether_the_node_or_the_input_has_changed(tmp_path: Pa
 
     pins = input_pins({"kube_nat_chains": {"cluster_sha256": "same"}}, results("iptables"))
     plan = EnforcedPlan(saved(tmp_path, {**pins, "options": {"kube_nat_chains": {}}}), current_endpoints=False)
-    modules: Any = SimpleNamespace(IS_ROLE=True, sent={"kube_nat_chains": {"cluster_sha256": sha256}},
+    modules: Any = SimpleNamespace(sent={"kube_nat_chains": {"cluster_sha256": sha256}},
                                    options=lambda _module: Options({"cluster": ["own.yml"]}, {}),
                                    outlook=lambda _results: {})
-    problem = plan.node_problem("node1", results(mode), modules)
+    problem = plan.node_problem("node1", results(mode), modules, is_only_use=False)
     assert cause in problem and problem.endswith("The run would now change shop/web")
 
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import re
 from types import SimpleNamespace
 
 import pytest
@@ -17,16 +18,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names 
     POOLS,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import pins_of, stored_pins
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import write_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import (
-    NotAsPlannedError,
-    Window,
-    checked_windows,
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window, later_refusals
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
+    PlaySettings,
+    given_batch_sizes,
+    resolve_settings,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.entry import HostEntry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.request import RoleRequest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import sha256_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import refuse_preview
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options, Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
     VARIABLES,
@@ -63,8 +66,10 @@ def play(playbook, values):
     return Variables(first, Templar(None, first), values)
 
 
-def settings(playbook, **values):
-    return resolve_settings(play(playbook, values), SimpleNamespace(hosts="all", vars={}))
+def settings(**values):
+    variables = play("apply", values).with_defaults()
+    resolved = resolve_settings(variables, lambda: given_batch_sizes(variables, "all", is_of_play=True), has_plan=True)
+    return resolved._replace(play=PlaySettings(hosts=len(HOSTS), is_only_use=True))
 
 
 def modules(entries=None, **options):
@@ -74,7 +79,7 @@ def modules(entries=None, **options):
         return Options(values, {name: f"{prefix}_{name}" for name in values})
 
     outlook = {"before": dict.fromkeys(ENTRIES, {}), "after": ENTRIES if entries is None else entries}
-    return SimpleNamespace(IS_ROLE=False, options=options_of, outlook=lambda _results: outlook)
+    return SimpleNamespace(options=options_of, outlook=lambda _results: outlook)
 
 
 @pytest.fixture
@@ -87,7 +92,7 @@ def plan(tmp_path, monkeypatch):
     snapshot = tmp_path / "cluster.json"
     snapshot.write_text(json.dumps(cluster(["10.244.1.5"])))
     options, outlook = {module: modules().options(module) for module in MODULES}, modules().outlook(RESULTS)
-    pins = {host: pins_of(of_host, options, RESULTS, outlook) for host, of_host in settings("plan", **WINDOW).items()}
+    pins = dict.fromkeys(HOSTS, pins_of(settings(**WINDOW), options, RESULTS, outlook))
     write_plan(str(tmp_path / "plan.json"), {
         "snapshot": {"path": str(snapshot), "sha256": sha256_of(str(snapshot))}, "losses": {},
         "hosts": dict.fromkeys(HOSTS, dict.fromkeys(MODULES, "planned")), "pins": stored_pins(pins)})
@@ -95,8 +100,8 @@ def plan(tmp_path, monkeypatch):
 
 
 def window(plan, **changed):
-    """Return the window of node1 in a real run with a plan."""
-    return checked_windows(settings("apply", **{**WINDOW, **changed}, nodenet_plan=str(plan)), False)["node1"]
+    """Return the window of a host in a real run with a plan."""
+    return Window(settings(**{**WINDOW, **changed}, nodenet_plan=str(plan)))
 
 
 def test_each_variable_of_apply_stops_the_run_or_is_declared_harmless():
@@ -107,27 +112,29 @@ def test_each_variable_of_apply_stops_the_run_or_is_declared_harmless():
 
 @pytest.mark.parametrize("name", WEAKER)
 def test_a_weaker_variable_stops_the_run_with_its_name(plan, name):
-    # Trials without a guard are invalid, whatever the plan has, and so is a strict window without one.
-    others = {"node_probe_expectations": False, "nodenet_strict": False} if name == "nodenet_commit_confirm" else {}
-    with pytest.raises(NotAsPlannedError, match=f"node1, node2: {name} (was planned|no longer)"):
-        window(plan, **{name: WEAKER[name]}, **others)
+    problem = window(plan, **{name: WEAKER[name]}).lost_protections("node1")
+    assert re.search(f"less protection than the plan has shown. {name} (was planned|no longer)", problem)
 
 
 def test_more_protection_is_accepted(plan):
     safer = window(plan, nodenet_serial=1, nodenet_commit_confirm_timeout=60, nodenet_refuse=["losses", "dropped"],
                    nodenet_probes=[{"name": "more", "command": ["echo"]}, PROBE])
     assert (safer.batches, safer.guard_timeout, len(safer.probes)) == ([1], 60, 2)
+    assert not safer.lost_protections("node1")
 
 
 @pytest.mark.parametrize("name", OF_PREVIEWS)
 def test_a_variable_of_a_preview_stops_the_run_with_its_name(name):
+    of_task = SimpleNamespace(hosts="all", serial=[], strategy="linear")
+    action = SimpleNamespace(_task=SimpleNamespace(check_mode=False, throttle=0, get_play=lambda: of_task))
+    entry = HostEntry(action, play("apply", {name: "store"}), RoleRequest(), HostRecord("node1", ["play-node-1"]))
     with pytest.raises(ValueError, match=f"^{name} is set"):
-        refuse_preview(play("apply", {name: "store"}))
+        entry.settings()
 
 
 def test_current_endpoints_need_a_plan_that_was_made_with_them(plan):
     with pytest.raises(StateError, match="nodenet_current_endpoints: true needs a plan that was made with it"):
-        window(plan, nodenet_current_endpoints=True)
+        window(plan, nodenet_current_endpoints=True).lost_protections("node1")
 
 
 def test_a_changed_object_is_named(plan):
@@ -140,9 +147,7 @@ def test_a_changed_object_is_named(plan):
     other.write_text(json.dumps(cluster(["10.244.1.5", "10.244.2.6"])))
     problem = enforced.input_problem({"path": str(other)})
     assert problem.startswith("The input has changed since the plan: Service default/web0 has other endpoints. ")
-    # Only apply knows that variable.
     assert "nodenet_planned_input" in problem
-    assert "nodenet_planned_input" not in enforced.input_problem({"path": str(other)}, is_role=True)
 
 
 @pytest.mark.parametrize(("module", "entries", "message"), [
@@ -185,16 +190,17 @@ def test_a_host_that_the_plan_lacks_is_refused(plan):
 def test_a_plan_without_pins_pins_only_changes(plan):
     plan.write_text(json.dumps({**json.loads(plan.read_text()), "pins": {}}))
     unguarded = window(plan, nodenet_commit_confirm=False, node_probe_expectations=False, nodenet_strict=False)
+    assert not unguarded.lost_protections("node1")
     assert not unguarded.node_problem("node1", {**RESULTS, "calico_host_ips": {}}, modules())
     results = {name: RESULTS[name] for name in MODULES if name != "floating_ip"}
     assert unguarded.node_problem("node1", results, modules()) == "floating_ip was switched off after the plan"
 
 
-def test_a_strict_window_needs_no_plan_in_check_mode():
-    by_host = settings("apply", nodenet_strict=True, nodenet_probes=[PROBE])
-    assert list(checked_windows(by_host, check_mode=True)) == HOSTS
+def test_a_strict_window_needs_a_plan_only_for_the_write():
+    strict = settings(nodenet_strict=True, nodenet_probes=[PROBE])
+    assert later_refusals(strict) == []
     with pytest.raises(ValueError, match="nodenet_strict: true needs a reviewed plan"):
-        checked_windows(by_host, check_mode=False)
+        Window(strict).check_protections()
 
 
 def test_a_misspelled_value_does_not_switch_strictness_off():
@@ -205,6 +211,6 @@ def test_a_misspelled_value_does_not_switch_strictness_off():
 @pytest.mark.parametrize(("is_strict", "is_node", "is_refused"), [
     (True, False, True), (True, True, False), (True, None, False), (False, False, False)])
 def test_a_strict_window_refuses_a_host_that_is_no_node(is_strict, is_node, is_refused):
-    unpinned = Window(settings("apply", nodenet_strict=is_strict)["node1"])
+    unpinned = Window(settings(nodenet_strict=is_strict))
     problem = unpinned.node_problem("node1", {"kube_nat_chains": {"is_node": is_node}}, modules())
     assert problem.startswith("nodenet_strict: this host is not a Node of the cluster") if is_refused else not problem

@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options
 
 PLANNED = {"plan_sha256": "plan", OWN_SHA256: "own", DESIRED_SHA256: "rules"}
-MODULES: Any = SimpleNamespace(IS_ROLE=False, options=lambda _module: Options({}, {}), outlook=lambda _results: {})
+MODULES: Any = SimpleNamespace(options=lambda _module: Options({}, {}), outlook=lambda _results: {})
 
 
 def saved_plan(folder: Path, *modules: str) -> Path:
@@ -49,7 +49,8 @@ def test_only_a_host_with_services_needs_the_planned_objects(tmp_path: Path) -> 
     ({"plan_sha256": "", DESIRED_SHA256: "rules"}, ""),
     ({"plan_sha256": "", DESIRED_SHA256: "other"}, "no longer gives the planned rules")])
 def test_the_changes_of_the_node_decide(tmp_path: Path, result: dict[str, str], problem: str) -> None:
-    text = enforced(saved_plan(tmp_path, "calico_masq")).node_problem("node1", {"calico_masq": result}, MODULES)
+    plan = enforced(saved_plan(tmp_path, "calico_masq"))
+    text = plan.node_problem("node1", {"calico_masq": result}, MODULES, is_only_use=True)
     assert problem in text and bool(text) == bool(problem)
 
 

@@ -14,7 +14,11 @@ from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import weaker_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import STORAGE, resolve_settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
+    STORAGE,
+    given_batch_sizes,
+    resolve_settings,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import resolve, value_or_default
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
@@ -51,6 +55,16 @@ def play(playbook, *of_hosts, extra=()):
     values = {**hosts["node1"], "fleet_playbook": playbook, "hostvars": SimpleNamespace(raw_get=hosts.get),
               "groups": {"all": [*hosts]}, "ansible_play_hosts_all": [*hosts]}
     return Variables(values, Templar(None, values), extra)
+
+
+def check_in_role(variables):
+    """Check the variables of one host, as the role does in a write."""
+    check_node_values(variables, ["kube_nat_chains"], variables_of("apply"))
+
+
+def settings(values):
+    variables = play("apply", values, extra=values).with_defaults()
+    return resolve_settings(variables, lambda: given_batch_sizes(variables, "all", is_of_play=True), has_plan=True)
 
 
 @pytest.fixture
@@ -99,22 +113,22 @@ def test_an_empty_text_is_an_error_or_gets_a_warning(playbook, warnings):
             assert warnings.pop().startswith(f"{name} is an empty string")
 
 
-@pytest.mark.parametrize("playbook", ["plan", "apply"])
 @pytest.mark.parametrize("name", [name for name in VARIABLES if name.endswith("_refuse")])
-def test_a_typo_on_a_later_host_stops_the_run(playbook, name):
+def test_a_typo_on_a_later_host_stops_the_plan(name):
     with pytest.raises(AnsibleActionFail, match=f"^node2: {name}: 'loss' is not one of .*losses"):
-        check_playbook_values(play(playbook, {name: ["losses"]}, {name: ["loss"]}))
+        check_playbook_values(play("plan", {name: ["losses"]}, {name: ["loss"]}))
 
 
 def test_the_role_warns_about_a_null_gate(warnings):
-    check_node_values(play(None, {"node_refuse": None}))
+    check_in_role(play(None, {"node_refuse": None}))
     assert [text.partition(",")[0] for text in warnings] == ["node_refuse is null"]
 
 
-def test_the_gate_of_a_role_refuses_a_typo():
-    for check in (check_node_values, Gate.of):
-        with pytest.raises(AnsibleActionFail, match="^nodenet_refuse: 'loss' is not one of"):
-            check(play(None, {"nodenet_refuse": ["loss"]}))
+@pytest.mark.parametrize("name", [name for name in VARIABLES if name.endswith("_refuse")])
+def test_the_gate_of_a_role_refuses_a_typo(name):
+    for check in (check_in_role, Gate.of):
+        with pytest.raises(AnsibleActionFail, match=f"^{name}: 'loss' is not one of"):
+            check(play(None, {name: ["loss"]}))
 
 
 def test_a_protection_that_is_switched_off_by_its_value_gets_no_warning(warnings):
@@ -154,11 +168,8 @@ def test_each_play_names_its_playbook_for_the_check(playbook):
     ({}, {"node_state_dir": "/var/lib/nodenet/", "node_persistence": "yes", "calico_nat_remember": False}, ""),
     ({"node_persistence": False}, {"node_persistence": False, "node_state_dir": "/srv"}, "")])
 def test_a_plan_pins_whether_and_where_the_configuration_is_stored(planned, current, message):
-    def settings(playbook, values):
-        return resolve_settings(play(playbook, values, extra=values), SimpleNamespace(hosts="all", vars={}))["node1"]
-
-    pinned = {STORAGE: settings("plan", planned).value(STORAGE)}
-    texts = list(weaker_settings(pinned, settings("apply", {**current, "nodenet_plan": "plan.json"}), 1))
+    pinned = {STORAGE: settings(planned).value(STORAGE)}
+    texts = list(weaker_settings(pinned, settings(current), 1))
     assert [message in text for text in texts] == ([True] if message else [])
 
 
@@ -166,10 +177,6 @@ def test_a_plan_pins_whether_and_where_the_configuration_is_stored(planned, curr
     ("nodenet_strict", True, False), ("nodenet_commit_confirm", True, False), ("nodenet_serial", [1], ["100%"]),
     ("nodenet_commit_confirm_timeout", 60, 600), ("node_refuse", ["losses", "dropped"], ["dropped"])])
 def test_a_plan_pins_each_protection(name, stronger, weaker):
-    def settings(value):
-        values = {name: value, "nodenet_plan": "plan.json"}
-        return resolve_settings(play("apply", values, extra=values), SimpleNamespace(hosts="all", vars={}))["node1"]
-
-    (text,) = weaker_settings({name: stronger}, settings(weaker), 3)
+    (text,) = weaker_settings({name: stronger}, settings({name: weaker}), 3)
     assert text.startswith(f"{name} ")
-    assert not list(weaker_settings({name: weaker}, settings(stronger), 3))
+    assert not list(weaker_settings({name: weaker}, settings({name: stronger}), 3))

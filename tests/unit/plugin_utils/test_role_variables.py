@@ -9,17 +9,17 @@ import pytest
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import BEFORE_RULES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import (
-    HOST_DEFAULTS,
-    ROLE_DEFAULTS,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import check_node_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
+    warn_about_unused_entries,
+)
 
 
 def variables(**own):
-    values = {**ROLE_DEFAULTS, **HOST_DEFAULTS, **own}
+    values = {**ROLE_DEFAULTS, **own}
     return Variables(values, Templar(None, variables=values))
 
 
@@ -30,19 +30,19 @@ def variables(**own):
     ({"prerequisites_nodeport_addresses": ["192.0.2.0/24"]}, "never"),
     ({"prerequisites_nodeport_addresses": ["192.0.2.0/24"], "prerequisites_route_localnet": "always"}, "always")])
 def test_route_localnet_is_set_only_if_node_ports_need_it(own, expected):
-    assert prepare_arguments({}, variables(**own), of_role=True)["route_localnet"] == expected
+    assert prepare_arguments(variables(**own), BEFORE_RULES)["route_localnet"] == expected
 
 
 @pytest.mark.parametrize(("name", "value"), [("prerequisites_route_localnet", "sometimes"),
                                              ("prerequisites_install", "perhaps")])
 def test_an_invalid_variable_of_prerequisites_is_named(name, value):
     with pytest.raises(AnsibleActionFail, match=f"{name}.*{value}"):
-        prepare_arguments({}, variables(**{name: value}), of_role=True)
+        prepare_arguments(variables(**{name: value}), BEFORE_RULES)
 
 
 @pytest.mark.parametrize(("switch", "warns"), [({}, True), ({"node_calico_nat": False}, False)])
 def test_entries_of_calico_get_a_warning_until_the_user_decides(monkeypatch, switch, warns):
     shown = []
     monkeypatch.setattr(Display(), "warning", shown.append)
-    check_node_values(variables(calico_nat_service_loop_block_cidrs=["10.96.0.0/12"], **switch))
+    warn_about_unused_entries(variables(calico_nat_service_loop_block_cidrs=["10.96.0.0/12"], **switch))
     assert any("because node_calico_nat is not set" in text for text in shown) == warns

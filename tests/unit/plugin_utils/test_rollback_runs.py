@@ -19,8 +19,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_sel
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
     FailedAttempt,
+    attempts_directory,
     failed_attempts,
-    noting_failure,
+    note_failure,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
@@ -155,15 +156,12 @@ def test_wrong_clocks_do_not_move_a_run_past_a_failed_attempt(age_by_id, age_on_
 
 
 def refuse_role(host, **values):
-    values = {**values, "inventory_hostname": host}
-    noting_failure(Variables(values, Templar(loader=DataLoader(), variables=values)), lambda: {"refusal": "no"})
+    variables = Variables(values, Templar(loader=DataLoader(), variables=values))
+    note_failure(attempts_directory(variables, may_create_default=True), host, "role")
 
 
-def test_a_refused_role_creates_only_a_directory_that_the_user_has_named(tmp_path):
+def test_a_refused_role_is_noted_beside_the_inventory_or_in_the_named_directory(tmp_path):
     default = tmp_path / ".nodenet"
-    refuse_role("node1", inventory_dir=str(tmp_path))
-    refuse_role("node1", nodenet_dir=str(default), ansible_check_mode=True)
-    assert not default.exists()
     refuse_role("node1", nodenet_dir=str(default))
     refuse_role("node2", inventory_dir=str(tmp_path))
     assert {host: attempt.started_by for host, attempt in failed_attempts(str(default)).items()} == {

@@ -9,20 +9,20 @@ from types import SimpleNamespace
 
 import pytest
 from ansible.errors import AnsibleActionFail
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import seconds_for
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import NodeTimeout
 
 
-def limit(action="metal.nodenet.kube_nat_chains", **values):
-    return seconds_for(action, SimpleNamespace(raw=values, get=values.get))
+def limit(action="metal.nodenet.kube_nat_chains", services=0, has_guard=False, **values):
+    return NodeTimeout.of(SimpleNamespace(get=values.get), services, has_guard).seconds_for(action)
 
 
 @pytest.mark.parametrize(("variables", "seconds"), [
     ({}, 240),
-    ({"fleet_snapshot": {"services": 10_000}}, 440),
-    ({"fleet_applying": True, "nodenet_commit_confirm_timeout": "600"}, 1200),
-    ({"fleet_applying": True, "nodenet_commit_confirm_timeout": 30}, 240),
+    ({"services": 10_000}, 440),
+    ({"has_guard": True, "nodenet_commit_confirm_timeout": "600"}, 1200),
+    ({"has_guard": True, "nodenet_commit_confirm_timeout": 30}, 240),
     ({"action": "ansible.builtin.package"}, 1800),
-    ({"fleet_applying": True, "nodenet_commit_confirm_timeout": 600, "nodenet_node_timeout": "30"}, 30)])
+    ({"has_guard": True, "nodenet_commit_confirm_timeout": 600, "nodenet_node_timeout": "30"}, 30)])
 def test_the_default_grows_with_the_work(variables, seconds):
     assert limit(**variables) == seconds
 

@@ -11,7 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import about_others
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RUNNING_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.rule_request import RuleRequests
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.repeats import join_modules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.repeats import alike_on_all_nodes, join_modules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options
 
 
@@ -20,8 +20,10 @@ def test_only_in_a_role_all_nodes_have_one_warning_about_a_running_program(is_of
     warnings = set()
     for pid in (812, 9):
         text = about_others([OtherProgram("kube-proxy", f"pid {pid}")]).evidence
-        request = RuleRequests(None, {"nodenet_role_options": is_of_role}).request(Options({}, {}))
+        request = RuleRequests(None).request(Options({}, {}), None)
         result = request.explained({WARNINGS: [text], RUNNING_PROGRAMS: [[text, ["kube-proxy"]]], "msg": text})
+        if is_of_role:
+            result = alike_on_all_nodes(result)
         assert result["msg"] == text and result["warnings"] == list(dict(result[RUNNING_PROGRAMS]))
         warnings.update(result["warnings"])
     assert len(warnings) == (1 if is_of_role else 2)

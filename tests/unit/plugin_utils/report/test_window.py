@@ -5,22 +5,25 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import resolve_settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import (
+    describe_protections,
+    describe_window,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
 
 def probe_lines(probes_by_host: dict[str, list[Any]]) -> list[str]:
-    hosts = {host: {"inventory_hostname": host, "nodenet_probes": probes} for host, probes in probes_by_host.items()}
-    values = {**next(iter(hosts.values())), "hostvars": SimpleNamespace(raw_get=hosts.get), "groups": {"all": [*hosts]},
-              "ansible_play_hosts_all": [*hosts]}
-    settings = resolve_settings(Variables(values, Templar(None, values)), SimpleNamespace(hosts="all", vars={}))
-    return describe_window([], "all", "", settings)["Probes"]
+    by_host = {}
+    for host, probes in probes_by_host.items():
+        values = {"inventory_hostname": host, "nodenet_probes": probes}
+        settings = resolve_settings(Variables(values, Templar(None, values)), lambda: None, has_plan=False)
+        by_host[host] = describe_protections(settings)
+    return describe_window({}, by_host)["Probes"]
 
 
 @pytest.mark.parametrize(("probe", "line"), [
