@@ -14,6 +14,9 @@ minor_changes:
     Change windows - ``node_probe_expectations`` only decides whether connections are tried. It can be combined with
     ``nodenet_commit_confirm`` set to false.
   - Change windows - a real run first rolls back an expired guard of another run.
+  - >-
+    Molecule - without a playbook of your own, a pull request is reviewed with ``apply --check --diff`` instead of
+    ``plan``. The review ignores ``nodenet_fail_on``.
 breaking_changes:
   - >-
     All (can change rules) - In the roles, ``nodenet_cluster_file``, ``nodenet_cluster_objects``,

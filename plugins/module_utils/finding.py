@@ -19,7 +19,7 @@ _MAX_SUBJECTS = 200
 #: Stands for the name of the module that is running, which shared code does not know.
 _RUNNING_MODULE = "*"
 #: The fix of most drift.
-REWRITE = "Restart the program that manages these rules. If this collection manages them, run metal.nodenet.apply"
+REWRITE = "Restart the program that manages these rules. If this collection manages them, review and write again"
 
 
 class Destination(NamedTuple):

@@ -32,7 +32,7 @@ from .result import OTHER_PROGRAM, RunResult, describe_flows
 from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
 
 STALE_FLOWS = Code("stale-flows", DRIFT, "flows use removed endpoints, or a released NAT address",
-                   "Run metal.nodenet.apply, which deletes the flows")
+                   "Review and write again, which deletes the flows")
 
 
 def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,

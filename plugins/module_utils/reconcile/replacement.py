@@ -23,9 +23,9 @@ from .failure import Undo
 from .node_rules import read_node_rules
 
 OTHER_MODE = Code("other-mode", DRIFT, "the node has rules of kube-proxy's other mode",
-                  "Set kube_nat_mode to the mode of the node, or run metal.nodenet.apply to switch")
+                  "Set kube_nat_mode to the mode of the node, or review and write to switch")
 OTHER_DATAPLANE = Code("other-dataplane", DRIFT, "the node has rules of Calico's other dataplane",
-                       "Set calico_nat_dataplane to the dataplane of the node, or run metal.nodenet.apply to switch")
+                       "Set calico_nat_dataplane to the dataplane of the node, or review and write to switch")
 
 
 class Replacement:

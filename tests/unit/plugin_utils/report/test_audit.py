@@ -51,7 +51,7 @@ def test_problems_follow_the_nodes_that_are_right(tmp_path: Path) -> None:
         "              missing: default/web00, default/web01, default/web02,",
         "                default/web03, default/web04, default/web05 and 24 more",
         "              Fix: Restart the program that manages these rules. If this",
-        "                collection manages them, run metal.nodenet.apply",
+        "                collection manages them, review and write again",
         "failed        -           n5",
         "              no password",
         "failed        -           n6",
