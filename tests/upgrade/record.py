@@ -90,8 +90,9 @@ def record(folder, run):
                 guard = {"run_id": f"run-{number}", "state_dir": str(folder / "state")}
                 tasks = [{"metal.nodenet.commit_guard": {"state": "armed", "controller": "admin@control",
                                                          "timeout": 3600, **guard}},
-                         {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "modules"},
-                          "vars": {"node_guard": guard["run_id"], "node_cluster": f"cluster-{number}.json"}}]
+                         {"ansible.builtin.import_role": {"name": "metal.nodenet.node"},
+                          "vars": {"node_guard": guard["run_id"], "node_cluster": f"cluster-{number}.json",
+                                   "nodenet_cluster_file": None}}]
                 if number < 3:
                     tasks.append({"metal.nodenet.commit_guard": {"state": "confirmed", **guard}})
                 else:
@@ -154,7 +155,7 @@ def record_following(folder, environment):
 
     with node() as host, api_with_discovery(host, folder / "pki") as api:
         fleet, agent, kubeconfig = site(folder, host), Agent(host, folder), str(folder / "pki/kubeconfig")
-        tasks = [{"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "modules"}},
+        tasks = [{"ansible.builtin.import_role": {"name": "metal.nodenet.node"}},
                  {"ansible.builtin.import_role": {"name": "metal.nodenet.follow"}}]
         run(str(fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": tasks}])),
             node_cluster="cluster-1.json", follow_kubeconfig=kubeconfig, follow_check_credentials=False,

@@ -63,12 +63,11 @@ def test_a_path_with_a_comma_is_one_file(fleet, one):
 
 
 @pytest.mark.slow
-def test_two_modules_have_a_dataplane_variable_of_their_own(fleet, one):
-    fleet.role("calico_nat", calico_nat_cluster="east,west.json", calico_nat_state_dir=str(fleet.state_dir("node1")),
-               calico_nat_dataplane="iptables", calico_nat_masq_dataplane="bpf", calico_nat_floating_ip_dataplane="bpf",
-               calico_nat_service_loop_block=False, calico_nat_host_ips=False).ok()
-    assert "-m mark" in one.iptables("-t", "nat", "-S", "cali-nat-outgoing")
-    assert ":cali-fip-snat" in one.save("ipv4") and ":cali-fip-dnat" not in one.save("ipv4")
+@pytest.mark.parametrize("removed", ["calico_nat_masq_dataplane", "calico_nat_floating_ip_dataplane"])
+def test_a_removed_dataplane_variable_stops_the_run(fleet, one, removed):
+    fleet.role("calico_nat", calico_nat_cluster="east,west.json", **{removed: "bpf"}).failed(
+        f"{removed} no longer exists. Set calico_nat_dataplane instead")
+    assert "cali-" not in one.save("ipv4")
 
 
 @pytest.mark.slow

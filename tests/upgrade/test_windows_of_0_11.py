@@ -64,22 +64,12 @@ def test_the_result_of_a_job_that_rolls_back_after_a_failure_has_that_failure(si
     assert not site.hosts_with("10.244.1.6")
 
 
-@pytest.mark.parametrize("options", [["--check"], ["-e", "node_refuse=losses"]], ids=["check", "judged"])
-def test_a_registered_result_has_its_warnings(site, tmp_path, options):
-    check_warnings(site, tmp_path, options)
-
-
 @pytest.mark.parametrize("site", [""], ids=["now"], indirect=True)
-def test_so_has_that_of_a_guarded_write(site, tmp_path):
-    check_warnings(site, tmp_path, ["-e", "node_probe_expectations=true"])
-
-
-def check_warnings(site, tmp_path, options):
+@pytest.mark.parametrize("options", [["--check"], ["-e", "node_refuse=losses"], ["-e", "node_probe_expectations=true"]],
+                         ids=["check", "judged", "tried"])
+def test_a_run_shows_the_warnings_that_a_registered_result_had(site, options):
     site.fleet.write("cluster.json", cluster(["10.244.1.6", "10.244.1.600"], services=2))
-    save = {"ansible.builtin.copy": {"content": "{{ kube_nat_result.warnings | string }}",
-                                     "dest": str(tmp_path / "warnings")}, "check_mode": False}
-    site.run([{"hosts": "node1", "tasks": [ROLE, save]}], *options).ok()
-    assert "10.244.1.600" in (tmp_path / "warnings").read_text()
+    assert "10.244.1.600" in site.run([{"hosts": "node1", "tasks": [ROLE]}], *options).ok().text
 
 
 @pytest.mark.parametrize("is_guarded", [False, True], ids=["unguarded", "guarded"])

@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import
 from support.harness.node import node
 
 POOL = {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
-OUTLOOK = {"compares_all": True, "expectations": None, "is_pinned": False, "is_summarised": True}
+OUTLOOK = {"compares_all": True, "expectations": None, "is_pinned": False}
 
 
 def run_steps(agent, options, check=False, environment=None, **arguments):
@@ -65,7 +65,7 @@ def test_the_review_of_one_module_compares_its_traffic_once(nft_agent, monkeypat
             file.write("x")
         return compare_traffic(*arguments)
 
-    run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/16"]}}, writes=1)
+    run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/16"]}}, writes=True)
     monkeypatch.setattr(rows, "compare_traffic", counted)
     result = run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/12"]}}, True, outlook=OUTLOOK)
     assert result["outlook"]["nodenet_causes"]["rows"]

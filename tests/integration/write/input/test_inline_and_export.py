@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.rule_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, task_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, role_options
 from support.drivers.calico import everything
 from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
@@ -73,10 +73,9 @@ def options(module, folder, export, inventory):
     """Return what the role node passes to a module, on a host that has another name than its Node."""
     folder.mkdir(exist_ok=True)
     (folder / "cluster.json").write_text(json.dumps({"kind": "List", "items": export}))
-    values = {**ROLE_DEFAULTS, "nodenet_role_options": True, "nodenet_node_options": True,
-              "node_state_dir": str(folder / "state"), "node_cluster": str(folder / "cluster.json"),
+    values = {**ROLE_DEFAULTS, "node_state_dir": str(folder / "state"), "node_cluster": str(folder / "cluster.json"),
               "kube_nat_remote_src": True, "calico_nat_remote_src": True, **inventory}
-    given = task_options(module, {}, Variables(values, Templar(None, variables=values))).values
+    given = role_options(module, {}, Variables(values, Templar(None, variables=values))).values
     return json.loads(json.dumps({**given, "node_candidates": ["node1"]}))
 
 

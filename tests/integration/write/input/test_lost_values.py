@@ -21,12 +21,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE_SUFFIX
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.steps import selected_modules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import compress, reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.tags import PARTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.blank_variables import blanks_in_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
-    is_switched_on,
+    role_options,
     task_options,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import check_node_values
@@ -99,32 +101,31 @@ class Role:
     def __init__(self, node, folder):
         self.node, self.folder = node, folder
         (folder / "cluster.json").write_text(json.dumps({"kind": "List", "items": CLUSTER}))
-        self.base = {**ROLE_DEFAULTS, "nodenet_role_options": True, "nodenet_node_options": True, "node_name": "node1",
-                     "node_calico_nat": True, "node_state_dir": str(folder / "state"), "kube_nat_remote_src": True,
-                     "calico_nat_remote_src": True}
+        self.base = {**ROLE_DEFAULTS, "node_name": "node1", "node_calico_nat": True, "kube_nat_remote_src": True,
+                     "calico_nat_remote_src": True, "node_state_dir": str(folder / "state")}
 
     def options(self, inventory):
         own = {name: trust_as_template(value) if isinstance(value, str) else value for name, value in inventory.items()}
         if own.get("node_cluster"):
             own["node_cluster"] = str(self.folder / own["node_cluster"])
+        blanks = []
         if OBJECTS in own:
-            own.update(self.snapshot(own.pop(OBJECTS)))
+            own["node_cluster"], blanks = self.snapshot(own.pop(OBJECTS))
         values = {**self.base, **own}
         variables = Variables(values, Templar(None, variables=values))
-        check_node_values(variables)
-        return {module: task_options(module, {}, variables) for module in MODULE_ORDER
-                if is_switched_on(module, variables)}
+        modules = selected_modules(variables, PARTS)
+        check_node_values(variables, modules)
+        return {module: role_options(module, {}, variables, blanks) for module in modules}
 
     def snapshot(self, objects):
-        """Return the variables that a playbook sets for the objects in ``nodenet_cluster_objects``."""
+        """Return the file and the blanks of the objects in ``nodenet_cluster_objects``."""
         data = compress(OBJECTS, with_markers(reduce_objects(copy.deepcopy(objects)), kinds_read(objects)))
         sha256 = hashlib.sha256(data).hexdigest()
         path = self.folder / "state" / "cache" / f"{sha256}{CACHE_SUFFIX}"
         for folder in (path.parent.parent, path.parent):
             folder.mkdir(mode=0o700, exist_ok=True)
         path.write_bytes(data)
-        blanks = [blank._asdict() for blank in blanks_in_cluster(OBJECTS, objects)]
-        return {"node_cluster": str(path), "fleet_snapshot": {"sha256": sha256, "blanks": blanks}}
+        return str(path), list(blanks_in_cluster(OBJECTS, objects))
 
     def run(self, module, options, check=False):
         plugin = importlib.import_module(f"ansible_collections.metal.nodenet.plugins.modules.{module}")

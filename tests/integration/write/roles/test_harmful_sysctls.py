@@ -124,7 +124,7 @@ def test_a_node_on_which_ifupdown_would_reset_accept_ra_is_refused(fleet, stanza
     python.chmod(0o755)
     done = fleet.playbook("prepare", ansible_python_interpreter=str(python))
     if is_refused:
-        done.failed(f"node1: {UPLINK} gets routes from router advertisements", "accept_ra 2")
+        done.failed(f"prerequisites: {UPLINK} gets routes from router advertisements", "accept_ra 2")
         assert (sysctl(node, FORWARDING), saved(fleet)) == ("0", "")
     else:
         assert done.ok().changed()

@@ -11,7 +11,6 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import STOPS_ROLE
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
 from support.drivers.calico import FLOATING, MASQ
 from support.harness.agent import Agent
@@ -52,23 +51,24 @@ def test_a_module_without_input_and_entries_is_left_out(nft_agent: Agent, is_che
 def test_rules_without_input_stop_the_role_before_it_writes(nft_agent: Agent, dataplane: str) -> None:
     assert nft_agent.node.module(module=floating_ip, **FLOATING, dataplane=dataplane)["changed"]
     result = look(nft_agent, calico_masq=MASQ, floating_ip={})["floating_ip"]
-    assert result[STOPS_ROLE] and NO_INPUT in result["msg"]
+    assert result["failed"] and NO_INPUT in result["msg"]
 
 
 def test_stored_entries_without_input_stop_the_role_after_a_flush(nft_agent: Agent) -> None:
     run(nft_agent, floating_ip, **FLOATING, guard=None)
     nft_agent.node.exec("nft", "flush", "ruleset")
-    assert look(nft_agent, calico_masq=MASQ, floating_ip={})["floating_ip"][STOPS_ROLE]
+    result = look(nft_agent, calico_masq=MASQ, floating_ip={})["floating_ip"]
+    assert result["failed"] and NO_INPUT in result["msg"]
 
 
 def test_a_null_stops_the_role(nft_agent: Agent) -> None:
     null = {"blanks": [{"name": "calico_nat_floating_ip_mappings", "path": ["mappings"], "is_null": True}]}
     result = look(nft_agent, calico_masq=MASQ, floating_ip=null)["floating_ip"]
-    assert result[STOPS_ROLE] and NO_INPUT in result["msg"]
+    assert result["failed"] and NO_INPUT in result["msg"]
 
 
 def test_an_export_without_pools_stops_the_role_before_the_services(nft_agent: Agent, tmp_path: Path) -> None:
     (tmp_path / "cluster.json").write_text(json.dumps(service()))
     exported = {"cluster": [str(tmp_path / "cluster.json")], "remote_src": True}
     result = look(nft_agent, kube_nat_chains=OLD, calico_masq=exported)["calico_masq"]
-    assert result[STOPS_ROLE] and "contains no IPPool" in result["msg"]
+    assert result["failed"] and "contains no IPPool" in result["msg"]

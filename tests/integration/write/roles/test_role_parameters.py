@@ -21,8 +21,7 @@ def play(fleet, role, *options, **parameters):
 
 
 def test_node_takes_the_variables_of_its_roles_and_refuses_bad_values(nft_node, tmp_path):
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json",
-                  calico_nat_diff_limit="{{ 100 if kube_nat_result.changed else 200 }}")
+    fleet = Fleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json")
     parameters = dict(
         FLOATING, node_calico_nat=True, kube_nat_detect_local={"cidrs": ["10.244.0.0/17"]}, persistence_units="never",
         kube_nat_masquerade_bit=None, kube_nat_masquerade_all="{{ omit }}", prerequisites_install=False,

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The role looks at a node once and runs only the steps that differ, with the results of single tasks."""
+"""The role looks at a node once and writes it once. It leaves the same rules as single tasks."""
 
 from __future__ import annotations
 
@@ -14,9 +14,6 @@ from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
 
 ROUNDS = int(os.environ.get("NODENET_ROLE_ROUNDS", "4"))
-RESULTS = {"kube_nat_chains": "kube_nat_result", "calico_masq": "calico_nat_masq_result",
-           "floating_ip": "calico_nat_floating_ip_result", "service_loop_block": "calico_nat_service_loop_block_result",
-           "calico_host_ips": "calico_nat_host_ips_result"}
 #: The link-local addresses of the two nodes differ.
 ADDRESSES = [{"address": "192.0.2.11", "interface": "eth0"}]
 #: Python logs each start. The file "between" is a command of another program, which runs before the second start.
@@ -74,13 +71,14 @@ def test_a_run_without_changes_is_one_execution(tmp_path, nodes, variables):
                 calico_nat_service_loop_block_cidrs=["10.96.0.0/12"], **variables)
     site.executions("site.yml")
     for command in (["site.yml"], ["site.yml", "--check", "--diff"], ["metal.nodenet.apply", "--limit=role"]):
-        # With a gate, apply checks all nodes before its first batch.
-        has_gate = "node_refuse" in variables and command[0] != "site.yml"
-        assert site.executions(*command) == 1 or has_gate, command
+        assert site.executions(*command) == 1, command
         assert not site.run.changed()
     assert site.executions("site.yml", "--check", calico_nat_floating_ip_mappings=floating(6)) == 1
     if "node_refuse" not in variables:
-        assert site.executions("site.yml", calico_nat_floating_ip_mappings=floating(6)) == 2
+        # The look, the write and its confirmation.
+        assert site.executions("site.yml", calico_nat_floating_ip_mappings=floating(6)) == 3
+        assert site.executions("site.yml", calico_nat_floating_ip_mappings=floating(5),
+                               nodenet_commit_confirm=False) == 2
         assert site.run.count("changed") == {"role": 1}
 
 
@@ -100,25 +98,13 @@ def plays(values):
              "floating_ip": {"mappings": values["mappings"], "dataplane": "iptables"},
              "service_loop_block": {"cidrs": values["cidrs"], "dataplane": "iptables"},
              "calico_host_ips": {"cluster": "cluster.json", "dataplane": "iptables", "addresses": ADDRESSES}}
-    save = {"ansible.builtin.copy": {"dest": "{{ playbook_dir }}/{{ inventory_hostname }}.json",
-                                     "content": f"{{{{ [{', '.join(RESULTS.values())}] | to_json }}}}"},
-            "delegate_to": "localhost", "check_mode": False, "diff": False,
-            "vars": {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}}
     shared = {"state_dir": "{{ node_state_dir }}", "node_name": "node1", "remember": True, "cluster": "cluster.json"}
     variables = {"kube_nat_mode": values["mode"], "calico_nat_masq_pools": values["pools"],
                  "calico_nat_dataplane": "iptables", "calico_nat_floating_ip_mappings": values["mappings"],
                  "calico_nat_service_loop_block_cidrs": values["cidrs"], "calico_nat_host_ips_addresses": ADDRESSES}
-    return [{"hosts": "role", "gather_facts": False, "roles": ["metal.nodenet.node"], "tasks": [save],
-             "vars": variables},
+    return [{"hosts": "role", "gather_facts": False, "roles": ["metal.nodenet.node"], "vars": variables},
             {"hosts": "tasks", "gather_facts": False, "module_defaults": {"group/metal.nodenet.nodenet": shared},
-             "tasks": [*({f"metal.nodenet.{module}": options, "register": RESULTS[module]}
-                         for module, options in tasks.items()), save]}]
-
-
-def comparable(result):
-    """A single task traces the effects of its own entries. A role traces all of them after its last module."""
-    fields = {key: value for key, value in result.items() if key not in ("timings", "detected", "entry_effects")}
-    return {**fields, "warnings": [text for text in result.get("warnings", ()) if "without effect" not in text]}
+             "tasks": [{f"metal.nodenet.{module}": options} for module, options in tasks.items()]}]
 
 
 def rules_of(host):
@@ -130,7 +116,7 @@ def rules_of(host):
 
 @pytest.mark.play
 @pytest.mark.timeout(120 * ROUNDS)
-def test_the_role_has_the_results_and_rules_of_single_tasks(tmp_path, nodes):
+def test_the_role_has_the_rules_of_single_tasks(tmp_path, nodes):
     site, chance = Site(tmp_path, *nodes), random.Random(94)
     values = random_input(chance)
     for number in range(ROUNDS):
@@ -144,6 +130,5 @@ def test_the_role_has_the_results_and_rules_of_single_tasks(tmp_path, nodes):
         site.fleet.write("cluster.json", values["objects"])
         site.executions(str(site.fleet.write("both.yml", plays(values))), "--diff")
         assert not (tmp_path / "role/between").exists()
-        of_role, of_tasks = (list(map(comparable, site.fleet.read(f"{name}.json"))) for name in site.nodes)
-        assert of_role == of_tasks, number
+        assert site.run.changed("role") == site.run.changed("tasks"), number
         assert rules_of(site.nodes["role"]) == rules_of(site.nodes["tasks"]), number

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Each tag in roles/node/README.md selects the tasks of its role, and no others."""
+"""Each tag in roles/node/README.md selects the work of its role, and no others."""
 
 from __future__ import annotations
 
@@ -14,9 +14,10 @@ from support.samples.builders import service
 pytestmark = pytest.mark.play
 [_ROW] = re.findall(r"(?m)^\| (`prerequisites`.*?) \|", (TOP / "roles/node/README.md").read_text())
 ROLES = re.findall(r"`(\w+)`", _ROW)
-#: A task of each role that does its work.
-TASKS = {"prerequisites": "Install packages", "kube_nat": "Manage service rules", "calico_nat": "Masquerade traffic",
-         "persistence": "Enable or stop restoring|Install or remove the node agent", "follow": "Stop the program"}
+#: What a check with --diff prints only for the work of each role.
+OUTPUT = {"prerequisites": "+net.ipv4.ip_forward=1", "kube_nat": "+-A KUBE-SERVICES",
+          "calico_nat": "+-A cali-nat-outgoing", "persistence": "no systemd units are installed",
+          "follow": "TASK [metal.nodenet.follow : Stop the program"}
 SELECTIONS = [("--tags=nodenet", set(ROLES)), ("--skip-tags=nodenet", set()),
               *((f"--tags={role}", {role}) for role in ROLES),
               *((f"--skip-tags={role}", set(ROLES) - {role}) for role in ROLES)]
@@ -39,12 +40,11 @@ def site(fleet, *plays):
 
 @pytest.mark.parametrize(("option", "selected"), SELECTIONS, ids=[option for option, _roles in SELECTIONS])
 def test_a_tag_selects_its_role_alone_and_in_the_role_node(fleet, option, selected):
-    """Ansible prints each task that the tags select, also if a variable then skips it. That keeps the test fast."""
-    alone = [{"role": f"metal.nodenet.{role}", "when": False} for role in ROLES if role != "follow"]
-    run = fleet.run(site(fleet, ["metal.nodenet.node"], [*alone, "metal.nodenet.follow"]), "--check", option,
-                    node_state="absent", node_persistence=True, node_kube_nat=False, calico_nat_masq=False).ok()
-    ran = [{role for role in ROLES if re.search(rf"TASK \[metal.nodenet.{role} : ({TASKS[role]})", play)}
-           for play in run.stdout.split("PLAY [")[1:]]
+    ran = []
+    for roles in (["node"], ROLES):
+        run = fleet.run(site(fleet, [f"metal.nodenet.{role}" for role in roles]), "--check", "--diff", option,
+                        node_persistence=True).ok()
+        ran.append({role for role in ROLES if OUTPUT[role] in run.flat})
     assert ran == [selected - {"follow"}, selected]
 
 

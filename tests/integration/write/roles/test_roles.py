@@ -17,12 +17,13 @@ from typing import Any
 import pytest
 import yaml
 from ansible.template import Templar
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import ALONE
 from ansible_collections.metal.nodenet.plugins.modules import _prepare_node, kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
+    role_options,
     role_variables,
-    task_options,
 )
 from support.fakes.shims import Shims
 from support.harness.fleet import TOP, Fleet
@@ -75,7 +76,7 @@ def prepares(one: Node, folder: Path, **own: Any) -> bool:
     values = {**yaml.safe_load((TOP / "roles/prerequisites/defaults/main.yml").read_text()), **DISABLED, **own,
               "prerequisites_sysctl_file": str(folder / "sysctl.conf"),
               "prerequisites_modules_file": str(folder / "modules.conf")}
-    arguments = prepare_arguments({}, Variables(values, Templar(None, variables=values)), of_role=True)
+    arguments = prepare_arguments(Variables(values, Templar(None, variables=values)), ALONE)
     result = one.run_module(_prepare_node, arguments, False)
     assert not result.get("failed"), result["msg"]
     return bool(result["changed"])
@@ -113,7 +114,7 @@ def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: Fle
     fleet.role("prerequisites", **variables, prerequisites_route_localnet="never").ok()
     assert f"{FORWARD}=1" in (fleet.folder / "sysctl.conf").read_text()
     fleet.role("prerequisites", **variables).failed(
-        f"node-1: {LOCALNET} is 0 and cannot be set to 1", "use the engine's option --sysctl",
+        f"prerequisites: {LOCALNET} is 0 and cannot be set to 1", "use the engine's option --sysctl",
         "or change prerequisites_route_localnet if")
     assert sysctl(one, LOCALNET) == "0"
 
@@ -175,9 +176,8 @@ def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet, calico: dict[str,
 
     (fleet.folder / "library").mkdir()
     (fleet.folder / "library" / "show_packages.py").write_text(PACKAGES)
-    done = fleet.role("node", "-v", tasks_from="prerequisites", **{**DISABLED, "prerequisites_install": True},
-                      **without("nft"), kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages",
-                      **calico)
+    done = fleet.playbook("prepare", "-v", **{**DISABLED, "prerequisites_install": True}, **without("nft"), **calico,
+                          kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages")
     assert re.search(r"installed (kmod, )?nftables\.", done.ok().flat)
 
 
@@ -211,7 +211,7 @@ def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> 
 @pytest.mark.play
 def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: Fleet) -> None:
     variable, value = "prerequisites_route_localnet", "sometimes"
-    fleet.role("node", tasks_from="prerequisites", **{**DISABLED, variable: value}).failed(variable, value)
+    fleet.role("node", kube_nat_services=[service()], **{**DISABLED, variable: value}).failed(variable, value)
     assert not (fleet.folder / "sysctl.conf").exists()
 
 
@@ -271,7 +271,7 @@ def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
 
 
 @pytest.mark.play
-def test_the_role_node_has_one_task_for_each_step_and_tags_select_them(fleet: Fleet) -> None:
+def test_tags_select_the_steps_of_the_role_node(fleet: Fleet) -> None:
     play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}]))
     variables = {**DISABLED, "prerequisites_ip_forward": True, "persistence_units": "never",
                  "kube_nat_services": [service()]}
@@ -282,10 +282,10 @@ def test_the_role_node_has_one_task_for_each_step_and_tags_select_them(fleet: Fl
 
     fleet.run(play, "--skip-tags=nodenet", **variables).ok()
     assert done() == [False, False, False]
-    run = fleet.run(play, "--tags=prerequisites", **variables).ok()
-    assert (done(), run.stdout.count("TASK [metal.nodenet.prerequisites")) == ([True, False, False], 2)
+    fleet.run(play, "--tags=prerequisites", **variables).ok()
+    assert done() == [True, False, False]
     run = fleet.run(play, "--tags=persistence", **variables).ok()
-    assert (done(), run.stdout.count("TASK [metal.nodenet.persistence")) == ([True, False, True], 1)
+    assert done() == [True, False, True]
     assert "node-1: no systemd units are installed" in run.flat
     fleet.run(play, "--tags=nodenet", **variables).ok()
     assert done() == [True, True, True]
@@ -296,13 +296,12 @@ def test_prerequisites_and_persistence_each_call_an_unchanged_node_once(fleet: F
     shell, log = fleet.folder / "sh", fleet.folder / "commands"
     shell.write_text(f'#!/bin/sh\necho call >>{log}\nexec /bin/sh "$@"\n')
     shell.chmod(0o755)
-    play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [
-        {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": step}}
-        for step in ("prerequisites", "persistence")]}]))
+    play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False,
+                                         "roles": ["metal.nodenet.prerequisites", "metal.nodenet.persistence"]}]))
     variables = {"prerequisites_br_netfilter": False, "persistence_units": "never", "ansible_pipelining": True}
     assert fleet.run(play, **variables).ok().changed()
     run = fleet.run(play, **variables, ansible_shell_executable=str(shell)).ok()
-    assert (run.changed(), run.stdout.count("TASK ["), log.read_text().count("call")) == (False, 2, 2)
+    assert (run.changed(), log.read_text().count("call")) == (False, 2)
 
 
 @pytest.mark.play
@@ -326,10 +325,8 @@ PAIRS = [(role, module) for role, modules in MODULES.items() for module in modul
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("role", "module"), PAIRS)
-def test_a_role_sets_all_options_of_its_modules(role: str, module: str) -> None:
-    tasks = (TOP / f"roles/{role}/tasks/rules.yml").read_text()
-    assert f"metal.nodenet.{module}:" in tasks
+@pytest.mark.parametrize("module", [module for _role, module in PAIRS])
+def test_a_role_sets_all_options_of_its_modules(module: str) -> None:
     assert role_variables(module).keys() == _documented(module).keys() - INTERNAL
 
 
@@ -406,9 +403,8 @@ def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
 
 
 def test_the_error_for_an_invalid_value_names_the_variable(nft_node: Node, tmp_path: Path) -> None:
-    values = {"nodenet_role_options": True, "kube_nat_layout": "1.23", "kube_nat_services": [service()],
-              "kube_nat_state_dir": str(tmp_path / "state")}
-    options = task_options("kube_nat_chains", {}, Variables(values, Templar(None, variables=values)))
+    values = {"kube_nat_layout": "1.23", "kube_nat_services": [service()], "node_state_dir": str(tmp_path / "state")}
+    options = role_options("kube_nat_chains", {}, Variables(values, Templar(None, variables=values)))
     result = nft_node.run_module(kube_nat_chains, json.loads(json.dumps(options.values)), False)
     assert result["failed"] and re.search(r"kube_nat_layout\b.*1\.23", options.name_variables(result["msg"]))
 
@@ -429,14 +425,15 @@ def test_module_defaults_and_the_defaults_of_another_role_keep_their_rank(fleet:
     """The play has the defaults of kube_nat, such as kube_nat_state: present. They must not hide node_state."""
     one = fleet.nodes["node-1"]
     tasks = [{"ansible.builtin.import_role": {"name": "metal.nodenet.kube_nat"}, "when": "kube_nat_mode != 'auto'"},
-             {"ansible.builtin.include_role": {"name": "metal.nodenet.node", "tasks_from": "modules"}}]
+             {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}]
     defaults = {"metal.nodenet.kube_nat_chains": {"masquerade_bit": 20, "masquerade_all": True, "mode": "nftables"}}
     play = str(fleet.write("own.yml", [
         {"hosts": "nodes", "gather_facts": False, "module_defaults": defaults, "tasks": tasks}]))
-    fleet.run(play, kube_nat_services=[service()], kube_nat_masquerade_bit=21).ok()
+    only_rules = {"node_prerequisites": False, "persistence_units": "never"}
+    fleet.run(play, kube_nat_services=[service()], kube_nat_masquerade_bit=21, **only_rules).ok()
     assert "0x200000" in one.save("ipv4")
     assert fleet.read("state/node-1/applied/kube_nat_chains.json")["params"]["masquerade_all"] is True
-    fleet.run(play, node_state="absent").ok()
+    fleet.run(play, node_state="absent", **only_rules).ok()
     assert "KUBE-" not in one.save("ipv4")
 
 
