@@ -71,17 +71,22 @@ class NodeModules:
         record.work = [step for step, known in results.items()
                        if step in fields["checked"] or known.result.get("changed")]
         for module in settings.modules:
-            sent, result = results[module]
-            # The node has corrected these options.
-            self.options(module).values.update({name: sent[name] for name in ("remember", "kube_proxy_mode")
-                                                if name in sent})
-            record.has_wrong_cluster |= bool(result.pop(WRONG_CLUSTER, False))
-            note_addresses(self.host, result, is_check=module in fields["checked"])
-            result = self.with_contradictions(module, result)
-            if settings.window.separates_endpoints and not result.get("failed"):
-                result = with_options(module, steps[module].values, result)
-            results[module], self.sent[module] = StepResult(sent, result), sent
+            results[module] = self._note_module(module, steps[module], results[module], module in fields["checked"])
         record.results = {step: StepResult(*plain(known)) for step, known in results.items()}
+
+    def _note_module(self, module: str, options: Options, known: StepResult, is_check: bool) -> StepResult:
+        """Keep what the look has learned from a module, and return its result with what the controller adds."""
+        sent, result = known
+        self.sent[module] = sent
+        # The node has corrected these options.
+        self.options(module).values.update({name: sent[name] for name in ("remember", "kube_proxy_mode")
+                                            if name in sent})
+        self.record.has_wrong_cluster |= bool(result.pop(WRONG_CLUSTER, False))
+        note_addresses(self.host, result, is_check=is_check)
+        result = self.with_contradictions(module, result)
+        if self.settings.window.separates_endpoints and not result.get("failed"):
+            result = with_options(module, options.values, result)
+        return StepResult(sent, result)
 
     def _for_look(self, step: str) -> Options:
         values, variables = self.settings.steps[step]

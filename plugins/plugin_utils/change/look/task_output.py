@@ -33,12 +33,16 @@ def task_result(host: str, results: Mapping[str, Mapping[str, Any]], is_summaris
         else:
             warnings += warnings_of(result, host)
         if result.get("changed") and not _repeats_sysctls(step, results):
-            diff = result.get("diff") or []
-            diffs += diff if isinstance(diff, list) else [diff]
+            diffs += _diffs_in(result)
     shown = {name: {key: value for key, value in result.items() if key not in ("diff", "warnings")}
              for name, result in modules.items()}
     return {"changed": any(result.get("changed") for result in results.values()),
             **{key: value for key, value in (("diff", diffs), ("warnings", warnings), ("modules", shown)) if value}}
+
+
+def _diffs_in(result: Mapping[str, Any]) -> list[Any]:
+    diff = result.get("diff") or []
+    return diff if isinstance(diff, list) else [diff]
 
 
 def _repeats_sysctls(step: str, results: Mapping[str, Mapping[str, Any]]) -> bool:

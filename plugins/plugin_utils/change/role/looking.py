@@ -169,8 +169,12 @@ class HostLook:
         if record.work or modules.settings.is_removal:
             # The summary and the write show the rest.
             return done
+        return self._result_without_work(results, done)
+
+    def _result_without_work(self, results: dict[str, dict[str, Any]], done: dict[str, Any]) -> dict[str, Any]:
+        """No summary follows for such a host, so the task shows its warnings. ``done``: from ``_clear_the_way``."""
         shown = task_result(self._host, results)
-        of_entries = [printable(f"{self._host}: {text}") for text in record.effect_warnings]
+        of_entries = [printable(f"{self._host}: {text}") for text in self.record.effect_warnings]
         return {**shown, **done, "warnings": [*done.get("warnings", ()), *shown.get("warnings", ()), *of_entries]}
 
     def _clear_the_way(self, modules: NodeModules) -> dict[str, Any]:

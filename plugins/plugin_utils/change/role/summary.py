@@ -157,15 +157,20 @@ def finish_earlier_uses(play: str = "", waits: bool = False, is_cut_short: bool 
         for use in store.uses:
             # The result says what has become of the hosts of a real run.
             if use.waiting and use.is_check and not (play and play in use.name):
-                add_failed_hosts(use, use.hosts)
-                missing = [host for host in use.hosts if host not in use.waiting]
-                unreached += missing
-                if is_cut_short and use.is_part:
-                    store.is_summary_due = True
-                else:
-                    end_use(store, use, waits=True, unreached=missing if is_cut_short else ())
+                unreached += _end_open_use(store, use, is_cut_short)
         if store.is_summary_due and not waits:
             _show_command(store, unreached if is_cut_short else ())
+
+
+def _end_open_use(store: ReviewStore, use: ReviewedUse, is_cut_short: bool) -> list[str]:
+    """End a check that still waits for hosts, and return these hosts."""
+    add_failed_hosts(use, use.hosts)
+    missing = [host for host in use.hosts if host not in use.waiting]
+    if is_cut_short and use.is_part:
+        store.is_summary_due = True
+    else:
+        end_use(store, use, waits=True, unreached=missing if is_cut_short else ())
+    return missing
 
 
 def _last_statistics() -> dict[str, Any]:

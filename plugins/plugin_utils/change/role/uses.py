@@ -99,14 +99,8 @@ def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[s
 def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: bool, conflict: str,
             machines: Sequence[Machine]) -> UseReview:
     hosts = list(dict.fromkeys([*(host for use, records in uses for host in (*use.hosts, *records)), *unreached]))
-    changes, clusters = [], set()
-    for host in hosts:
-        by_turn = {turn: records[host] for turn, (_use, records) in enumerate(uses) if host in records}
-        if by_turn or host in unreached:
-            record = _changes_of(host, by_turn, host in unreached)
-            changes.append(record)
-            if record.modules:
-                clusters.add(record.cluster)
+    changes = _changes_of_hosts(hosts, uses, unreached)
+    clusters = {record.cluster for record in changes if record.modules}
     fleet = _judged(changes, max(use.beyond_limit for use, _records in uses), len(changes) == len(hosts), is_whole)
     plays = [batches for use, _records in uses for batches in use.serial_batches]
     fleet.warnings.update(_separated_moves(fleet, plays))
@@ -115,6 +109,16 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
                                                       if record.protections})
     return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict,
                      any(use.needs_all_hosts for use, _records in uses), uses[-1].use.fail_on, window)
+
+
+def _changes_of_hosts(hosts: Sequence[str], uses: Sequence[RecordedUse], unreached: Sequence[str]) -> list[HostChanges]:
+    """Return one record for each host that a use has read, or that the run has not reached."""
+    changes = []
+    for host in hosts:
+        by_turn = {turn: records[host] for turn, (_use, records) in enumerate(uses) if host in records}
+        if by_turn or host in unreached:
+            changes.append(_changes_of(host, by_turn, host in unreached))
+    return changes
 
 
 def _separated_moves(fleet: Fleet, plays: Sequence[Mapping[str, int]]) -> dict[str, list[str]]:

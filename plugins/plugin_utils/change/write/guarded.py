@@ -107,17 +107,21 @@ def write_in_batch(modules: NodeModules) -> dict[str, Any]:
         write.run_guarded(arming, trials_for_guard(modules.host, run_id) if turn.has_trials else None)
     else:
         write.run_unguarded()
-    # The journal has each step without a guard by itself.
-    changed = {step: result for step, result in write.results.items()
-               if turn.is_guarded and step in MODULE_ORDER and result.get("changed")}
-    enter_of_batch(records.WriteEnded(bool(write.failure), write.may_be_armed, list(changed),
-                                      [step for step, result in changed.items() if only_stores(result)]), modules.host)
+    enter_of_batch(_end_of(write, turn.is_guarded), modules.host)
     if not write.failure and modules.record.changes_traffic:
         if turn.is_guarded:
             note_guard(modules.host, write.start, float(seconds))
         # The next task then proves that new connections work.
         reconnect(connection_of(modules.action))
     return write.task_result()
+
+
+def _end_of(write: NodeWrite, is_guarded: bool) -> records.WriteEnded:
+    # The journal has each step without a guard by itself.
+    changed = {step: result for step, result in write.results.items()
+               if is_guarded and step in MODULE_ORDER and result.get("changed")}
+    return records.WriteEnded(bool(write.failure), write.may_be_armed, list(changed),
+                              [step for step, result in changed.items() if only_stores(result)])
 
 
 def confirm_write(modules: NodeModules) -> dict[str, Any]:

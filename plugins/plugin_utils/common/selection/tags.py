@@ -70,10 +70,7 @@ def _tasks(entries: Sequence[Mapping[str, Any]], inherited: frozenset[str], opti
         if children:
             yield from _tasks(children, tags, options, files)
         elif request := entry.get("vars", {}).get("fleet_request"):
-            # The first task of the role node applies the tags of its steps.
-            yield TaggedTask(entry["name"], tags | {ALWAYS})
-            for part in [request["role"]] if "role" in request else PARTS:
-                yield TaggedTask(f"Run the steps of {part}", tags | {"nodenet", part})
+            yield from _requested_tasks(entry["name"], request, tags)
         elif not keyword or (is_include and not options.selects(tags)):
             yield TaggedTask(entry.get("name", ""), tags)
         else:
@@ -83,9 +80,21 @@ def _tasks(entries: Sequence[Mapping[str, Any]], inherited: frozenset[str], opti
             if keyword.endswith("_role"):
                 # Ansible adds tasks with this tag that check the role's arguments and run its handlers.
                 yield TaggedTask(entry.get("name", ""), tags | {ALWAYS})
-            for path in _included_files(arguments, files):
-                if path not in files:
-                    yield from _tasks(_read(path), tags, options, [path, *files])
+            yield from _included_tasks(arguments, tags, options, files)
+
+
+def _requested_tasks(name: str, request: Mapping[str, Any], tags: frozenset[str]) -> Iterator[TaggedTask]:
+    """The first task of the role node applies the tags of its steps."""
+    yield TaggedTask(name, tags | {ALWAYS})
+    for part in [request["role"]] if "role" in request else PARTS:
+        yield TaggedTask(f"Run the steps of {part}", tags | {"nodenet", part})
+
+
+def _included_tasks(arguments: Mapping[str, Any], tags: frozenset[str], options: TagOptions,
+                    files: Sequence[Path]) -> Iterator[TaggedTask]:
+    for path in _included_files(arguments, files):
+        if path not in files:
+            yield from _tasks(_read(path), tags, options, [path, *files])
 
 
 def _included_files(arguments: Mapping[str, Any], files: Sequence[Path]) -> list[Path]:
