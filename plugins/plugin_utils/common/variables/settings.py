@@ -84,7 +84,7 @@ class Variables:
         self.extra = extra
         self.templar = templar
         #: See :meth:`evaluated_once`. Each value is kept with its template, so that no id is used again.
-        self._known: dict[tuple[str, int], tuple[Any, Any]] | None = None
+        self.kept_values: dict[tuple[str, int], tuple[Any, Any]] | None = None
 
     @classmethod
     def of_task(cls, action: Any, task_vars: Mapping[str, Any] | None) -> Variables:
@@ -105,18 +105,18 @@ class Variables:
     def evaluated_once(self) -> Variables:
         """Return variables that keep each value. Otherwise a lookup can give another answer each time it is read."""
         once = Variables(self.raw, self.templar, self.extra)
-        once._known = {}
+        once.kept_values = {}
         return once
 
     def _value(self, name: str) -> Any:
         raw = self.raw[name]
         if raw is None or isinstance(raw, bool):
             return raw
-        if self._known is None:
+        if self.kept_values is None:
             return evaluate(self.templar, raw)
-        if (name, id(raw)) not in self._known:
-            self._known[name, id(raw)] = raw, self._evaluate(name, References().of([name], [self.raw]))
-        return self._known[name, id(raw)][1]
+        if (name, id(raw)) not in self.kept_values:
+            self.kept_values[name, id(raw)] = raw, self._evaluate(name, References().of([name], [self.raw]))
+        return self.kept_values[name, id(raw)][1]
 
     def _evaluate(self, name: str, used: Collection[str]) -> Any:
         """Return the value of a template, for which our variables in ``used`` have the values that are kept."""
@@ -141,7 +141,7 @@ class Variables:
     def with_values(self, values: Mapping[str, Any]) -> Variables:
         """Return these variables with further ones, which their templates see, too."""
         extended = self.of_values({**self.raw, **values})
-        extended._known = self._known
+        extended.kept_values = self.kept_values
         return extended
 
     def with_defaults(self) -> Variables:
