@@ -43,11 +43,10 @@ class ActionModule(ActionBase):
             # Computing the variables of a host is slow, and node_audit records its own errors.
             if host in variables and not (results / host / "node_audit.json").exists():
                 errors.setdefault(host, str(variables[host].get(arguments["error_variable"], "")))
-        return write_report({**arguments, "errors": errors}, variables)
+        return write_report({**arguments, "errors": errors})
 
 
-def write_report(arguments: Mapping[str, Any], variables: Mapping[str, Any],
-                 lacks_connections: bool = False) -> dict[str, Any]:
+def write_report(arguments: Mapping[str, Any], lacks_connections: bool = False) -> dict[str, Any]:
     """Write and print a report, and return the module's result. Raises ``AnsibleActionFail``."""
     dest = Path(arguments["dest"]) if arguments["dest"] else None
     try:
@@ -57,7 +56,7 @@ def write_report(arguments: Mapping[str, Any], variables: Mapping[str, Any],
             if arguments["snapshot"].get("preview"):
                 from ..plugin_utils.preview.report import report_preview
                 return report_preview(arguments, dest)
-            return report_plan(arguments, dest, variables)
+            return report_plan(arguments, dest)
         # A plan does not load the diagnosis.
         from ..plugin_utils.diagnose.report.write import report_audit
 
@@ -74,4 +73,4 @@ def write_interrupted_report(snapshot: Mapping[str, Any]) -> dict[str, Any]:
         raise AnsibleActionFail("; ".join(checked.error_messages))
     finished = FINISHED.all()
     errors = {host: _INTERRUPTED for host in pending["hosts"] if host not in finished}
-    return write_report({**checked.validated_parameters, "errors": errors, "snapshot": snapshot}, {}, connects)
+    return write_report({**checked.validated_parameters, "errors": errors, "snapshot": snapshot}, connects)

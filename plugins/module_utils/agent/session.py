@@ -261,7 +261,7 @@ class _Session:
     def _before_write(self, kind: str) -> None:
         """Raise ``StateError`` if this run must not change the node. Otherwise note what it writes."""
         if not self._context.may_write:
-            raise WriteNeeded(self._followed.warning)
+            raise WriteNeeded
         if self._task.expect_followed not in (None, self._followed_objects is not None):
             judged = "nodenet-follow" if self._task.expect_followed else "the controller"
             raise StateError(f"the changes were judged with the objects of {judged}, which the run would no longer "

@@ -28,12 +28,12 @@ from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
 
 #: Only these modules translate or reject what goes to the node's own addresses.
-TAKING_PORTS = ("kube_nat_chains", "floating_ip")
+_TAKING_PORTS = ("kube_nat_chains", "floating_ip")
 
 
 def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions, node: NodeState) -> None:
     """Let the comparisons on a node ask for these rules. They do so only if a process would lose a port."""
-    if definition.name in TAKING_PORTS and node.is_live:
+    if definition.name in _TAKING_PORTS and node.is_live:
         node.facts.setdefault(LAST_RULES, {})[definition.name] = lru_cache(partial(_last_rules, definition, task))
 
 

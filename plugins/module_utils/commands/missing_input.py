@@ -24,7 +24,7 @@ from ..reconcile.definition import ModuleDefinition
 from ..reconcile.result import RunResult
 from ..reconcile.states import ModuleOptions
 from ..state_dir import StateDir
-from .module_exit import LACKS_INPUT, outcome_of
+from .module_exit import outcome_of
 from .run_module import check_input
 
 #: The chain of each module that is empty unless the node has entries.
@@ -43,7 +43,7 @@ def has_no_input(definition: _Definition, options: Mapping[str, Any]) -> bool:
 def result_without_input(definition: _Definition, params: dict[str, Any]) -> dict[str, Any]:
     """Return the result of a module that is left out, or its error. ``params``: the validated parameters."""
     result, has_failed = outcome_of(partial(_leave_out, definition, params), params)
-    return {**result, "failed": True, LACKS_INPUT: True} if has_failed else result
+    return {**result, "failed": True} if has_failed else result
 
 
 def _leave_out(definition: _Definition, params: dict[str, Any]) -> dict[str, Any]:

@@ -22,8 +22,6 @@ from .privileges import missing_privileges
 WARNINGS = "nodenet_warnings"
 #: That of one which stops all hosts; see ``MissingKindError``.
 WRONG_CLUSTER = "nodenet_wrong_cluster"
-#: That of one whose input is missing, which no earlier step of the run can change.
-LACKS_INPUT = "nodenet_lacks_input"
 
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:
@@ -60,8 +58,8 @@ def outcome_of(action: Callable[[], dict[str, Any]], params: Mapping[str, Any]) 
     except OutdatedAgentError as error:
         return {"msg": _message(params, error), "changed": False, AGENT_OUTDATED: True}, True
     except MissingKindError as error:
-        cause = WRONG_CLUSTER if error.disproves_cluster else LACKS_INPUT
-        return {"msg": _message(params, error), "changed": False, cause: True}, True
+        cause = {WRONG_CLUSTER: True} if error.disproves_cluster else {}
+        return {"msg": _message(params, error), "changed": False, **cause}, True
     except (NetfilterError, ValueError, PermissionError) as error:
         return {"msg": _message(params, error), "changed": False}, True
 

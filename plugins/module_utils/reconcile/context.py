@@ -34,10 +34,7 @@ _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
 
 
 class WriteNeeded(Exception):
-    """A run has stopped before its first change, because ``RunContext.may_write`` is false.
-
-    Its text is a warning that the user must see before that change; usually empty.
-    """
+    """A run has stopped before its first change, because ``RunContext.may_write`` is false."""
 
 
 class RunContext:

@@ -43,20 +43,11 @@ from .outcome import plan_cases, plan_fails_on, plan_failure_message
 from .page import plan_page
 from .refusal import advice, pin_option, write_command
 
-WITHOUT_CALICO = ("the cluster has Calico, but its rules are not in this plan. Set node_calico_nat: true to manage "
-                  "them, or false to leave them out of audits, too")
 
-
-def report_plan(arguments: Mapping[str, Any], dest: Path | None, variables: Mapping[str, Any]) -> dict[str, Any]:
-    """Write and print the report of a plan. Return the result of ``plan_report``.
-
-    ``arguments``: its options. ``variables``: those of each host.
-    """
-    snapshot = arguments["snapshot"]
+def report_plan(arguments: Mapping[str, Any], dest: Path | None) -> dict[str, Any]:
+    """Write and print the plan of a user's own tasks. Return the result of ``plan_report``, whose options it gets."""
     fleet = read_fleet(results_folder(arguments["results_dir"] or ""), arguments["hosts"], arguments["errors"],
                        has_all_hosts=True)
-    if snapshot.get("calico"):
-        _warn_about_calico(fleet, variables)
     return report_fleet(fleet, arguments, dest)
 
 
@@ -102,14 +93,6 @@ def _page_line(fleet: Fleet, paths: dict[str, str]) -> list[str]:
 def _pin(fleet: Fleet, paths: Mapping[str, str]) -> str:
     is_writable = fleet.changed_hosts and not (fleet.failed or fleet.unwritable or fleet.containers)
     return pin_option(paths["plan_json"]) if paths and is_writable else ""
-
-
-def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:
-    """Add a warning for hosts on which an audit would compare more than this plan."""
-    hosts = [host for group in fleet.groups if [one.name for one in group.modules] == ["kube_nat_chains"]
-             for host in group.hosts if host in variables and "node_calico_nat" not in variables[host]]
-    if hosts:
-        fleet.warnings[WITHOUT_CALICO] = hosts
 
 
 def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],

@@ -34,12 +34,15 @@ from ..records.host_changes import HostChanges
 from ..records.store import ReviewStore, file_name
 from ..report.containers import container_review
 from ..report.window import describe_protections
-from ..report.write import WITHOUT_CALICO, write_review
+from ..report.write import write_review
 from ..write.running_batch import with_batch_warning
 from .cluster import ClusterFacts
 from .entry import HostEntry
 from .playbook_uses import role_uses
 from .uses import UseReview
+
+_WITHOUT_CALICO = ("the cluster has Calico, but its rules are not in this plan. Set node_calico_nat: true to manage "
+                   "them, or false to leave them out of audits, too")
 
 
 def remove_last_review(variables: Variables, role: str, folder: str) -> None:
@@ -110,7 +113,7 @@ def as_saved(changes: HostChanges, entry: HostEntry, modules: NodeModules, plan:
     warnings = [*changes.warnings, *later_refusals(window_settings)]
     switch = "node_calico_nat"
     if ClusterFacts.of(settings.export).has_calico and is_role_default(switch, entry.variables.raw[switch]):
-        warnings.append(WITHOUT_CALICO)
+        warnings.append(_WITHOUT_CALICO)
     return changes._replace(pins=plain({**pins, **input_pins(modules.sent, plan.results), "play": play}),
                             cluster=_cluster_note(settings), protections=describe_protections(window_settings),
                             warnings=warnings)

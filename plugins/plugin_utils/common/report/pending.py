@@ -14,7 +14,7 @@ from ansible.errors import AnsibleActionFail
 
 from ..files import write_private
 from ..host_notes import HostNotes
-from ..variables.settings import Variables, audited_modules
+from ..variables.settings import Variables
 from .results import results_folder
 
 #: The hosts whose results are complete.
@@ -43,10 +43,3 @@ def read_pending() -> tuple[dict[str, Any], bool]:
     """Return the options of ``plan_report``, and whether the report should have real connections."""
     arguments, connects = json.loads(results_folder(_FILE).read_bytes())
     return arguments, connects
-
-
-def note_recorded(module: str, result: Mapping[str, Any], variables: Variables) -> None:
-    """Note that a host is finished if this module has failed or is its last one."""
-    with suppress(ValueError):
-        if result.get("failed") or module not in audited_modules(variables, has_calico=False)[:-1]:
-            FINISHED.add(str(variables.raw["inventory_hostname"]))
