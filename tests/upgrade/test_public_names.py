@@ -45,10 +45,11 @@ def options(prefix, entries):
         if name == "other variables" or is_internal(entry):
             continue
         choices = entry.get("choices") or item_choices(entry)
+        is_layout = name.endswith("layout") and " returns " not in prefix
         for alias in (name, *entry.get("aliases", ())):
             yield prefix + alias
             yield from (f"{prefix}{alias} accepts {choice}" for choice in choices or (
-                map(layout_of, ["auto", *PROXY_VERSIONS]) if name.endswith("layout") and " returns " not in prefix else ()))
+                map(layout_of, ["auto", *PROXY_VERSIONS]) if is_layout else ()))
             if entry.get("default") is not None:
                 yield f"{prefix}{alias} defaults to {json.dumps(entry['default'])}"
         yield from (f"{prefix}{name} variable {one['name']}" for one in entry.get("vars", ()))

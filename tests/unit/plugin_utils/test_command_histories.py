@@ -159,6 +159,8 @@ class Directory:
 
     def refused_write(self):
         self.begin("apply")
+        for host in HOSTS:
+            self.enter(records.Looked([], "the input has changed", is_refused=True), host)
         self.enter(records.Refused("the input has changed", hosts=HOSTS))
         self.end("the input has changed")
 

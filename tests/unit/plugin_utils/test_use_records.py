@@ -8,6 +8,7 @@ from __future__ import annotations
 import subprocess
 import sys
 import time
+from types import SimpleNamespace
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import Expectation
@@ -22,6 +23,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord, StepResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import ReviewedUse
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_entries, format_markdown
@@ -37,7 +40,9 @@ FLEET = [f"node{number}" for number in range(1, 31)]
 def record(gate=OPEN, changes=(), outlook=None, **fields):
     result = {"changed": True, "plan_sha256": "a", "traffic": {"count": len(changes), "changes": changes},
               "findings": [], **fields}
-    return NodePlan({"kube_nat_chains": result}, outlook).record("", gate)
+    settings = SimpleNamespace(gate=gate, window=Window(WindowSettings({}, {})), modules=[])
+    modules = SimpleNamespace(host="", record=HostRecord(""), settings=settings)
+    return NodePlan({"kube_nat_chains": result}, outlook).changes(modules)
 
 
 def use(**records):
@@ -101,7 +106,7 @@ def test_the_markdown_of_a_refusal_names_the_edit_before_the_codes():
 
 
 def test_the_result_of_a_look_holds_however_long_other_hosts_take(monkeypatch):
-    saved = HostRecord("slow fleet", results={"kube_nat_chains": StepResult("", {}, {}, True)})
+    saved = HostRecord("slow fleet", results={"kube_nat_chains": StepResult({}, {"changed": True})})
     saved.save()
     monkeypatch.setattr(time, "time", lambda now=time.time(): now + 86400)  # noqa: B008
     assert HostRecord.read(saved.host).results == saved.results

@@ -46,5 +46,5 @@ def test_a_playbook_warns_if_the_inventory_gives_the_role_another_cluster(tmp_pa
     monkeypatch.setattr(Display(), "warning", shown.append)
     values = {"node_cluster": [str(tmp_path / "cluster.yml")], "nodenet_cluster_file": file}
     warn_if_replaced(play(values, values, extra), {"file": [file]})
-    warning = "cluster.yml is ignored, because this playbook reads the cluster of nodenet_cluster_file"
+    warning = "cluster.yml is ignored, because this run reads the cluster of nodenet_cluster_file"
     assert [warning in text for text in shown] == ([True] if is_warned else [])

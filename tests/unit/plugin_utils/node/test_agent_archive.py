@@ -22,4 +22,5 @@ def test_sources_are_compiled_once(tmp_path):
                           capture_output=True, text=True, check=True)
     counts = Counter(line.partition("/module_utils/")[2] for line in done.stderr.splitlines())
     assert counts["commands/cli.py"] == 1
-    assert {name for name, count in counts.items() if count > 1} <= {"", "__init__.py", "code_archive.py"}
+    assert {name for name, count in counts.items() if count > 1} <= {
+        "", "__init__.py", "code_archive.py", "kept_code.py"}

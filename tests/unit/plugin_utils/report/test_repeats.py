@@ -11,7 +11,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import about_others
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RUNNING_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.rule_request import RuleRequests
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.repeats import alike_on_all_nodes, join_modules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.repeats import (
+    alike_on_all_nodes,
+    join_modules,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options
 
 
