@@ -57,8 +57,8 @@ breaking_changes:
     Roles (review) - ``nodenet_plan`` in the inventory now pins the writes of the roles, too. Check mode ignores it. To
     pin only ``apply``, pass it with ``-e``.
   - >-
-    Roles (review) - ``changes`` in ``nodenet_fail_on`` now also fails ``--check`` of a role. To fail only ``plan``, pass
-    the variable with ``-e``.
+    Roles (review) - ``changes`` in ``nodenet_fail_on`` now also fails ``--check`` of a role. To fail only ``plan``,
+    pass the variable with ``-e``.
   - >-
     Roles (review) - ``plan`` no longer reads ``nodenet_planned_input``. To compare the nodes with the objects of a
     plan, run the write with ``--check`` and ``-e nodenet_plan=FILE``.
