@@ -10,7 +10,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
 
 VALUES = {"null": None, "text": "", "undefined": "{{ mistyped }}", "empty": []}
 #: Each option with its module and its variable.
-LIST_OPTIONS = [(module, option, names[0]) for module in ARGUMENTS for option, names in role_variables(module).items()
+LIST_OPTIONS = [(module, option, name) for module in ARGUMENTS for option, name in role_variables(module).items()
                 if ARGUMENTS[module]["argument_spec"][option]["type"] == "list"]
 
 

@@ -35,17 +35,17 @@ BASE = {"node_prerequisites": False, "node_persistence": True, "node_remember": 
 FAILED = "failed"
 
 
-def outcomes(fleet, task, register):
-    """Run a task in check mode. Return the plan of each host, or FAILED, and the messages of those that fail."""
+def outcomes(fleet, task):
+    """Run a module in check mode. Return the plan of each host, or FAILED."""
     save = {"ansible.builtin.copy": {"dest": f"{fleet.folder}/outcomes.json", "content": (
         "{{ dict(groups.nodes | zip(groups.nodes | map('extract', hostvars, 'outcome'))) | to_json }}")},
         "run_once": True, "check_mode": False}
-    block = {"block": [task, {"ansible.builtin.set_fact": {"outcome": [f"{{{{ {register}.plan_sha256 }}}}", ""]}}],
-             "rescue": [{"ansible.builtin.set_fact": {"outcome": [FAILED, "{{ ansible_failed_result | string }}"]}}]}
+    block = {"block": [{**task, "register": "result"},
+                       {"ansible.builtin.set_fact": {"outcome": "{{ result.plan_sha256 }}"}}],
+             "rescue": [{"ansible.builtin.set_fact": {"outcome": FAILED}}]}
     fleet.write("play.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [block, save]}])
     fleet.run("play.yml", "--check").ok()
-    saved = fleet.read("outcomes.json")
-    return {host: plan for host, (plan, _text) in saved.items()}, {host: text for host, (_plan, text) in saved.items()}
+    return fleet.read("outcomes.json")
 
 
 def host_variables(module, options):
@@ -53,7 +53,7 @@ def host_variables(module, options):
     return {"node_kube_nat": module == KUBE, "node_calico_nat": module != KUBE,
             **{f"given_{option}": options.get(option, "{{ omit }}") for option in role_variables(module)},
             **{prefix_of(name): name == module for name in MODULE_ORDER if name != KUBE},
-            **{role_variables(module)[option][0]: value for option, value in options.items()}}
+            **{role_variables(module)[option]: value for option, value in options.items()}}
 
 
 @pytest.mark.parametrize("module", [KUBE, "floating_ip"])
@@ -76,12 +76,15 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
 
     # ansible-core 2.18 keeps the null of a plain variable. It turns that of any other expression into an empty text.
     arguments = {option: f"{{{{ given_{option} }}}}" for option in {*written, *lists}}
-    plans, _messages = outcomes(fleet, {f"metal.nodenet.{module}": arguments, "register": "result"}, "result")
-    role = {"ansible.builtin.include_role": {"name": f"metal.nodenet.{'kube_nat' if module == KUBE else 'calico_nat'}"}}
-    of_role, messages = outcomes(fleet, role, f"{prefix_of(module)}_result")
+    plans = outcomes(fleet, {f"metal.nodenet.{module}": arguments})
+    role = f"metal.nodenet.{'kube_nat' if module == KUBE else 'calico_nat'}"
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": [role]}])
+    fleet.run("site.yml", "--check").failed()
     fleet.playbook("plan").failed()
-    planned = fleet.read(".nodenet/plan.json")["hosts"]
-    assert plans == of_role == {host: (planned.get(host) or {}).get(module, FAILED) for host in cases}
+    review = fleet.read(".nodenet/review.json")
+    for saved in (review, fleet.read(".nodenet/plan.json")):
+        assert plans == {host: (saved["hosts"].get(host) or {}).get(module, FAILED) for host in cases}
+    messages = review["failed"]
 
     assert plans["written"] == ""
     refused = {f"{option}-{kind}": lists[option] for option in lists for kind in VALUES if is_refused(option, kind)}
@@ -96,7 +99,7 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     for_apply = {host for host, plan in plans.items() if plan == FAILED} - refused.keys()
     if for_apply:
         run = fleet.playbook("apply", f"--limit={','.join(for_apply)}").failed()
-        assert {host for host, count in run.count("rescued").items() if count} == for_apply
+        assert {host for host, count in run.count("failed").items() if count} == for_apply
     assert nft_node.saves() == before
     accepted = f"--limit={','.join(host for host, plan in plans.items() if plan != FAILED)}"
     run = fleet.playbook("apply", "--check", accepted, nodenet_plan=".nodenet/plan.json").ok()

@@ -27,12 +27,10 @@ def folder(tmp_path):
     return tmp_path
 
 
-def test_every_play_sets_its_strategy_and_no_role_needs_one():
+def test_every_play_sets_its_strategy():
     for name in PLAYBOOKS:
         assert {play.get("strategy") for play in yaml.safe_load((TOP / f"playbooks/{name}.yml").read_text())} == {
             "linear"}, name
-    # The strategy free ignores run_once. A guarded write refuses it.
-    assert {path.parent.name for path in (TOP / "roles").rglob("*.yml") if "run_once:" in path.read_text()} == {"guard"}
 
 
 @pytest.mark.parametrize(("callback", "is_text"), [

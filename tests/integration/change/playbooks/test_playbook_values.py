@@ -17,7 +17,7 @@ DEADLINE = {"nodenet_pod_deadline": 0}
 #: A wrong value, and the task that must refuse it.
 CASES = {
     "plan": ({"nodenet_refuse": ["loss"]}, "Read the cluster"),
-    "apply": ({"nodenet_commit_confirm_timeout": 1}, "Read the cluster, and compare it with the plan"),
+    "apply": ({"nodenet_commit_confirm_timeout": 1}, "Check the variables"),
     **dict.fromkeys(("verify", "collect", "nftables_readiness"), (DEADLINE, "Read the cluster")),
     "explain": (DEADLINE, "Look up the source and the destination"),
     "merge_reports": ({"nodenet_fail_on": ["brokn"]}, "Merge the results"),

@@ -117,8 +117,7 @@ def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(flee
     content, said = invalid_files()[fault]
     (fleet.folder / "cluster.json").write_bytes(content)
     before = fleet.saves()
-    run = fleet.playbook("apply").failed(said)
-    assert "TASK [Determine the changes]" not in run.stdout
+    fleet.playbook("apply").failed(said)
     assert not (fleet.folder / "state").exists()
     assert fleet.saves() == before
 
@@ -128,8 +127,9 @@ def test_a_loss_of_many_services_stops_the_run_before_it_connects_to_a_node(flee
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=10, nodes=HOSTS))
     fleet.playbook("plan").ok()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=5, nodes=HOSTS))
-    run = fleet.playbook("plan").failed("max_service_loss_percent")
-    assert "TASK [Determine the changes]" not in run.stdout
+    cached = sorted(fleet.folder.glob("state/*/cache/*"))
+    fleet.playbook("plan").failed("max_service_loss_percent")
+    assert sorted(fleet.folder.glob("state/*/cache/*")) == cached
     fleet.playbook("plan", nodenet_max_service_loss_percent=50).ok()
 
 

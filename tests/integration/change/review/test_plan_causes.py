@@ -417,7 +417,7 @@ def test_six_edits_on_three_dual_stack_nodes(tmp_path):
             plan = after.plan()
             for module, result in plan.results.items():
                 for option in result.get("option_changes", ()):
-                    option["variable"] = role_variables(module)[option["name"]][0]
+                    option["variable"] = role_variables(module)[option["name"]]
             record_plan(plan, tmp_path, name, Gate())
     fleet = only_edits(read_fleet(tmp_path, hosts, {}))
     shown = [*(line for line, _is_red in terminal_lines(fleet.entries)), "", *format_counts(fleet)]

@@ -46,6 +46,11 @@ def summaries(run):
     return [[" ".join(line.split()) for line in text.splitlines()] for text in re.findall(pattern, run.stdout)]
 
 
+def diff_lines(run):
+    """Return the lines that the diffs add and remove, with their headers. Hosts answer in any order."""
+    return sorted(re.findall(r"(?m)^[-+].*", run.stdout.partition("Summarise the changes")[0]))
+
+
 def set_host(fleet, host, **variables):
     inventory = yaml.safe_load((fleet.folder / "inventory.yml").read_text())
     inventory["all"]["children"]["nodes"]["hosts"][host].update(variables)
@@ -57,15 +62,16 @@ def set_window(window, floating_hosts, **variables):
 
 
 @pytest.mark.ci
-def test_the_role_shows_and_saves_the_summary_of_a_plan(window):
+def test_the_role_and_plan_print_the_same_summary_and_diffs(window):
     set_window(window, ["node2"], calico_nat_masq_pools=[POOL, NEW_POOL],
                calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
     run = site(window.fleet, "--check", "--diff", nodenet_dir="saved", **REFUSES)
     run.failed("Losses are refused: blocked range 203.0.113.0/24")
     [summary] = summaries(run)
-    assert [summary] == summaries(window.fleet.playbook("plan").ok())
+    planned = window.fleet.playbook("plan", "--diff").ok()
+    assert (summaries(planned), diff_lines(planned)) == ([summary], diff_lines(run))
     assert "What changes for connections" not in run.stdout
-    assert "+-A cali-cidr-block" in run.stdout
+    assert any(line.startswith("+-A cali-cidr-block") for line in diff_lines(run))
     saved = window.fleet.folder / "saved"
     assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md", "review.xml",
                                                              "snapshots"]
@@ -149,9 +155,10 @@ def test_a_first_play_accepts_a_loss_by_name(window):
     assert FLOATING not in window.fleet.nodes["node1"].save("ipv4")
 
 
-def test_a_run_that_starts_at_a_task_warns_and_refuses_its_own_losses(window):
+def test_a_run_that_starts_at_a_task_writes_no_refused_loss(window):
     set_window(window, [], kube_nat_refuse=["losses"])
-    site(window.fleet, "--limit=node1", "--start-at-task=Manage service rules").failed("With --start-at-task", "refuse")
+    site(window.fleet, "--limit=node1", "--start-at-task=Look at the node").failed("Losses are refused")
+    site(window.fleet, "--limit=node1", "--start-at-task=Judge and write the changes").failed()
     assert FLOATING in window.fleet.nodes["node1"].save("ipv4")
 
 
@@ -198,7 +205,7 @@ def test_module_defaults_reach_modules_that_were_checked_ahead(window):
 
 def set_inventory(fleet, inventory):
     for host in NODES:
-        set_host(fleet, host, **{role_variables(module)[option][0]: None if value == "" else value
+        set_host(fleet, host, **{role_variables(module)[option]: None if value == "" else value
                                  for module, options in inventory.options(host).items()
                                  for option, value in options.items()})
 
