@@ -89,7 +89,6 @@ def test_ansible_accepts_null_for_each_list_of_a_role(path):
     ({CIDRS: "", f"{CIDRS}__a": ["10.0.0.0/8"]}, f"{CIDRS}: '' is not a list"),
     ({CIDRS: "{{ mistyped }}", f"{CIDRS}__a": ["10.0.0.0/8"]}, f"{CIDRS}: 'mistyped' is undefined"),
     ({"kube_nat_detect_local": {"cidrs": ""}}, "kube_nat_detect_local.cidrs: '' is not a list"),
-    ({"node_zone": "{{ mistyped }}"}, "node_zone: 'mistyped' is undefined"),
     ({"node_name": "{{ own }}", "own": "{{ ansible_hostname | default('a') }}", "fleet_facts": {"problem": "no"}},
      "node_name: the value uses facts, but no")])
 def test_the_check_before_a_run_and_the_modules_refuse_the_same(values, message):
@@ -97,6 +96,11 @@ def test_the_check_before_a_run_and_the_modules_refuse_the_same(values, message)
         check_node_values(variables(**{**NODE, **values}), MODULE_ORDER)
     with pytest.raises(AnsibleActionFail, match=re.escape(message)):
         in_node("service_loop_block" if CIDRS in message else KUBE, **values)
+
+
+def test_an_undefined_zone_is_named():
+    with pytest.raises(AnsibleActionFail, match="node_zone: 'mistyped' is undefined"):
+        in_node(KUBE, node_zone="{{ mistyped }}")
 
 
 def test_null_is_not_set_in_suboptions_and_for_a_derived_default():

@@ -13,12 +13,15 @@ from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import weaker_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
     STORAGE,
     given_batch_sizes,
     resolve_settings,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.entry import HostEntry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.request import RoleRequest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import resolve, value_or_default
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import (
@@ -63,7 +66,8 @@ def check_in_role(variables):
 
 
 def settings(values):
-    variables = play("apply", values, extra=values).with_defaults()
+    action = SimpleNamespace(_task=SimpleNamespace(check_mode=False))
+    variables = HostEntry(action, play("apply", values, extra=values), RoleRequest(), HostRecord("node1")).variables
     return resolve_settings(variables, lambda: given_batch_sizes(variables, "all", is_of_play=True), has_plan=True)
 
 

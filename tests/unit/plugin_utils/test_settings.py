@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role import s
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.request import RoleRequest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import HAS_TRUST
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.tags import CALICO_NAT, KUBE_NAT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables import settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     Variables,
     audit_options,
@@ -84,6 +85,7 @@ def test_each_module_gets_its_own_plan():
 
 
 def test_a_new_option_of_a_module_has_a_variable(monkeypatch):
+    monkeypatch.setattr(settings, "role_variables", settings.role_variables.__wrapped__)
     monkeypatch.setitem(ARGUMENTS[MASQ]["argument_spec"], "new", {"type": "int"})
     assert options(MASQ, calico_nat_masq_new=1).values["new"] == 1
 
