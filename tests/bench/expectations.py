@@ -61,7 +61,7 @@ def prepare(stack, folder, nodes):
     fleet.write("site.yml", [{**play, "roles": ["metal.nodenet.node"]}])
     fleet.write("cluster.json", export(nodes))
     fleet.write("expect.json", {"node_expect": ENTRIES})
-    measure(folder, ["site.yml"])
+    measure(folder, ["site.yml", "-e", "nodenet_commit_confirm=false"])
 
 
 def measure(folder, arguments):

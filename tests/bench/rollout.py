@@ -37,6 +37,8 @@ VARIABLES = {
     "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}, "node_probe_expectations": True, "node_calico_nat": True,
     "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
     "ansible_python_interpreter": "{{ inventory_dir }}/python-{{ inventory_hostname }}"}
+#: For the writes that only prepare a measurement.
+UNPROTECTED = '{"node_probe_expectations": false, "nodenet_commit_confirm": false, "node_refuse": []}'
 EDIT = {"calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}
 SERVER, PORT = "198.51.100.10", 5432
 FLOATING_IPS = 200
@@ -61,7 +63,7 @@ def prepare(stack, nodes):
     play = re.search(r"file: site.yml -->\n```yaml\n(.*?)```", (TOP / "README.md").read_text(), re.DOTALL)[1]
     (folder / "site.yml").write_text(f"{play}  gather_facts: false\n")
     fleet.write("ping.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [{"ansible.builtin.ping": None}]}])
-    measure(fleet, "site.yml", "-e", '{"node_probe_expectations": false, "node_refuse": []}')
+    measure(fleet, "site.yml", "-e", UNPROTECTED)
     return router, fleet
 
 
@@ -108,7 +110,7 @@ def add_floating_ips(fleet):
             f"route add 10.244.{at}.{number} dev cali{number}" for number in numbers))
         fleet.write(f"host_vars/{name}.yml", {"calico_nat_floating_ip_mappings": [
             {"external": f"198.18.{at}.{number}", "internal": f"10.244.{at}.{number}"} for number in numbers]})
-    measure(fleet, "site.yml", "-e", '{"node_probe_expectations": false, "node_refuse": []}')
+    measure(fleet, "site.yml", "-e", UNPROTECTED)
 
 
 def fails(pod):
