@@ -52,7 +52,8 @@ def play_id(play: Any) -> str:
 
 def inherited_tags(task: Any) -> list[Any]:
     """Return the tags that a task has from its play, role and blocks."""
-    return list(task._parent.tags)
+    # In the process of a running task, the attribute ``tags`` of a block has only the block's own tags.
+    return list(task._parent._get_parent_attribute("tags"))
 
 
 def hide_source(task: Any) -> None:
