@@ -257,12 +257,17 @@ def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
     damaged.write_text("{")
     (shims.folder / "log").unlink()
     fleet.role("node", **cluster, node_persistence="false", tasks_from="remove").failed("armed.json")
+    assert "stop nodenet-heal.timer" not in shims.log("log")
+    damaged.unlink()
+    # The rules cannot be written once healing has stopped.
+    shims.add("iptables-restore", 'grep -qs ^stop "$HERE/log" && exit 1; exec $REAL "$@"')
+    fleet.role("node", **cluster, node_persistence="false", tasks_from="remove").failed("iptables-restore")
     assert sorted(path.name for path in units.iterdir()) == unit_files
     assert "KUBE-SVC-" in fleet.nodes["node-1"].save("ipv4")
     commands = [command for command in shims.log("log") if "nodenet-heal.timer" in command]
     assert commands[0] == "stop nodenet-heal.timer", shims.log("log")
 
-    damaged.unlink()
+    (shims.folder / "iptables-restore").unlink()
     fleet.role("node", **cluster, node_persistence="false", tasks_from="remove").ok()
     assert list(units.iterdir()) == []
     assert not fleet.state_dir("node-1").exists()
