@@ -92,6 +92,9 @@ class HostLook:
             self._fail(str(getattr(error, "message", error)))
             hide_source(self._task)
             result = {"failed": True, "msg": record.error}
+        if result.get("failed") and not self._task.ignore_errors:
+            # Ansible prints all fields of a failure, and the host runs no task that reads them.
+            return result
         return {**result, "is_joined": record.is_joined, "marker": str(marker_of(record.review)),
                 "unjoined": str(unjoined_marker_of(record.review)),
                 "is_in_step": not free_strategy(self._task.get_play())}

@@ -77,11 +77,11 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     # ansible-core 2.18 keeps the null of a plain variable. It turns that of any other expression into an empty text.
     arguments = {option: f"{{{{ given_{option} }}}}" for option in {*written, *lists}}
     plans = outcomes(fleet, {f"metal.nodenet.{module}": arguments})
-    role = f"metal.nodenet.{'kube_nat' if module == KUBE else 'calico_nat'}"
-    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": [role]}])
+    role = "kube_nat" if module == KUBE else "calico_nat"
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": [f"metal.nodenet.{role}"]}])
     fleet.run("site.yml", "--check").failed()
     fleet.playbook("plan").failed()
-    review = fleet.read(".nodenet/review.json")
+    review = fleet.read(f".nodenet/review-{role}.json")
     for saved in (review, fleet.read(".nodenet/plan.json")):
         assert plans == {host: (saved["hosts"].get(host) or {}).get(module, FAILED) for host in cases}
     messages = review["failed"]

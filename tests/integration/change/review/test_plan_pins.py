@@ -59,8 +59,8 @@ def calico(tmp_path_factory):
     pytest.param({"nodenet_probe_tasks": "other/tasks.yml"}, "nodenet_probe_tasks no longer", "refused",
                  marks=pytest.mark.ci),
     ({"nodenet_serial": "100%"}, "nodenet_serial was planned", "refused"),
-    ({"nodenet_proposed": "cluster.json"}, "nodenet_proposed is set", "not reached"),
-    ({"nodenet_current_endpoints": True}, "nodenet_current_endpoints: true needs", "not reached")],
+    ({"nodenet_proposed": "cluster.json"}, "nodenet_proposed is set", "failed"),
+    ({"nodenet_current_endpoints": True}, "nodenet_current_endpoints: true needs", "failed")],
     ids=["of a host", "of the play", "preview", "other kind of plan"])
 def test_a_changed_variable_stops_the_run_with_its_name(window, variables, message, outcome):
     window.playbook("apply", **PLAN, **variables).failed(message, f"2 nodes: 2 {outcome}")
