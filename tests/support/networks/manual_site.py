@@ -71,7 +71,8 @@ class ManualSite:
                               detect_local={"cidrs": ["10.244.0.0/16"]}, state_dir=str(self._keys / f"{name}.state"))
         assert not written.get("failed"), written["msg"]
         machine = stack.enter_context(systemd_machine(name, host, self._keys))
-        machine.exec("sh", "-ec", "useradd -m -d /var/admin -p '*' admin; echo 'admin ALL=NOPASSWD: ALL' >>/etc/sudoers;"
+        machine.exec("sh", "-ec",
+                     "useradd -m -d /var/admin -p '*' admin; echo 'admin ALL=NOPASSWD: ALL' >>/etc/sudoers;"
                      "echo 127.0.1.1 $(hostname) >>/etc/hosts; rm -f /etc/sysctl.d/90-nodenet.conf")
         # The machine has its own /run, so it finds its pod only by a process.
         pod = stack.enter_context(subprocess.Popen([
