@@ -37,6 +37,9 @@ class PackageManager:
         names = list(packages) or self._package_names(missing)
         # A node that has everything may have no package repository.
         installed = self._install(names) if names else {}
+        if installed.get("skipped"):
+            # The module has no check mode. Only a write can find out that the node has the packages.
+            installed = {"changed": True}
         if installed.get("failed") and self._may_update_lists():
             installed = self._install_with_new_lists(names, installed)
         if installed.get("changed") and not installed.get("failed"):

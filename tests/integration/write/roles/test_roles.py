@@ -176,8 +176,8 @@ def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet, calico: dict[str,
 
     (fleet.folder / "library").mkdir()
     (fleet.folder / "library" / "show_packages.py").write_text(PACKAGES)
-    done = fleet.playbook("prepare", "-v", **{**DISABLED, "prerequisites_install": True}, **without("nft"), **calico,
-                          kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages")
+    done = fleet.role("prerequisites", **{**DISABLED, "prerequisites_install": True}, **without("nft"), **calico,
+                      kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages")
     assert re.search(r"installed (kmod, )?nftables\.", done.ok().flat)
 
 
