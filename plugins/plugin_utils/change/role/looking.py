@@ -148,6 +148,8 @@ class HostLook:
             record.settings = settings._replace(reach=entry.reach())
         self._add_to_review(modules)
         self._enter_look()
+        if Display().verbosity > 2:
+            shown = {**shown, "invocation": {"module_args": modules.sent}}
         return modules.steps.with_ansible_fields(shown)
 
     def _read_node(self, modules: NodeModules) -> dict[str, Any]:

@@ -293,7 +293,7 @@ def test_a_removal_is_refused_and_accepted_like_any_loss(make_site, variable):
 @pytest.mark.play
 def test_a_task_shows_its_arguments_with_vvv(make_site):
     site = make_site("role")
-    task = site.write("-vvv").ok().stdout.partition("Manage service rules]")[2].partition("\nTASK [")[0]
+    task = site.write("-vvv").ok().stdout.partition("Look at the node]")[2].partition("\nTASK [")[0]
     assert "module_args" in task and "fd00:244::/56" in task
 
 
