@@ -17,34 +17,42 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_export import HostExport
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_settings import (
+    HostExpectations,
+    HostSettings,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_steps import HostSteps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import WindowSettings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import OUTLOOK, Recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import requested_entry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options
 
 MODULES = {module.__name__.rpartition(".")[2]: module
            for module in (kube_nat_chains, calico_masq, floating_ip, service_loop_block)}
 
 
+def _settings(host, options, gate, expectations):
+    steps = {name: Options(values, {}) for name, values in options.items()}
+    return HostSettings(host, steps, {}, "", "", False, gate, expectations, WindowSettings({}, {}), None)
+
+
 class ForkedModules(NodeModules):
     """The modules on a node. ``options``: those of each module."""
 
-    other_expectations = ()
-
     def __init__(self, node, options, expect=()):
-        self._node, self.host, self.sent, self.commands = node, node.name, options, []
-        self.expectations, self.record = [read_expectation("entry", entry) for entry in expect], HostRecord(node.name)
-        self._export = HostExport(None, None, iter(()))
+        self._node, self.commands, self.action = node, [], None
+        entries = HostExpectations(of_others=[read_expectation("entry", entry) for entry in expect])
+        super().__init__(self, HostRecord(node.name), _settings(node.name, options, Gate(), entries))
+        self.sent = options
 
     def expectation_request(self, sent):
         module, options = next(iter(sent.items()))
-        entries = [requested_entry(entry, [options["node_name"]], {}) for entry in self.expectations]
+        entries = [requested_entry(entry, [options["node_name"]], {}) for entry in self.settings.expectations.entries]
         return ExpectationRequest(entries, [options["node_name"]]).as_argument(module, options) if entries else None
-
-    def _prepares(self):
-        return False
 
     def command(self, name, arguments):
         self.commands.append(name)
@@ -63,6 +71,12 @@ class ForkedModules(NodeModules):
         results = self.results(check=True)
         outlook = self.outlook(results)
         return NodePlan(self.with_causes(results, outlook), outlook)
+
+
+def changes_of(plan, host, gate, shown=None):
+    """Return the ``HostChanges`` of a ``NodePlan``."""
+    modules = NodeModules(HostSteps(None, {}), HostRecord(host), _settings(host, {}, gate, HostExpectations()))
+    return plan.changes(modules)._replace(shown=shown)
 
 
 def record_plan(plan, folder, host, gate):

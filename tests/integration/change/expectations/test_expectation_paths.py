@@ -13,14 +13,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
-    OF_APPLY,
-    begin_review,
+    ReviewedUse,
+    ReviewStore,
     save_record,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import judge_alone
-from support.drivers.planning import ForkedModules, record_plan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import _judge_alone
+from support.drivers.planning import ForkedModules, changes_of, record_plan
 from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -150,13 +150,16 @@ def test_after_the_time_limit_an_entry_is_unknown(pair, monkeypatch):
     check(pair.review(WEB, ["node1"], node1={"cidrs": ["10.50.0.0/16"]}), "unknown", "time limit")
 
 
-def test_before_its_batch_a_node_is_judged_with_the_paths_of_the_others(pair, request):
-    request.addfinalizer(lambda: begin_review(OF_APPLY))
+def test_before_its_batch_a_node_is_judged_with_the_paths_of_the_others(pair, monkeypatch, tmp_path):
+    monkeypatch.setattr("ansible.constants.DEFAULT_LOCAL_TMP", str(tmp_path))
+    with ReviewStore.locked() as store:
+        store.uses.append(ReviewedUse("use", "node", ["node1", "node2"]))
     pair.fleet.write("cluster.json", export())
     entry = {**WEB, "from": "pods", "frontend": "cluster_ip"}
-    save_record(OF_APPLY, pair.plan("node1", entry).record("node1", Gate()))
-    plan = pair.plan("node2", entry, cidrs=["10.244.1.0/24"])
-    [harm] = judge_alone(plan.record("node2", Gate()), ["node1", "node2"]).refused
+    first, judged = (changes_of(pair.plan(host, entry), host, Gate()) for host in pair.nodes)
+    save_record("use", first)
+    changes = changes_of(pair.plan("node2", entry, cidrs=["10.244.1.0/24"]), "node2", Gate())
+    [harm] = _judge_alone(changes, judged, "use").refused
     assert harm.broken.reason == "the reply is dropped by the blocked range 10.244.1.0/24"
 
 

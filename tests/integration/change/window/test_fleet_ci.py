@@ -42,7 +42,8 @@ def test_plan_fails_on_changes_only_if_asked_and_leaves_no_old_result(fleet):
     assert files(fleet) == {"plan.json", "plan.html", "plan.md", "plan.xml"}
     fleet.playbook("plan", nodenet_cluster_file="missing.json").failed("missing.json")
     assert outcomes(fleet, "plan") == {"node1": "error", "node2": "error"}
-    assert files(fleet) == {"plan.xml"}
+    plan = fleet.read(".nodenet/plan.json")
+    assert sorted(plan["failed"]) == ["node1", "node2"] and plan["verdict"]["result"] == "unknown"
 
 
 def test_verify_and_merge_reports(fleet):
