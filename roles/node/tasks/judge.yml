@@ -13,6 +13,6 @@
 
 # For an import in an included file, ansible-core 2.18 evaluates the path again, without the host's variables.
 - name: Follow the verdict
-  ansible.builtin.include_tasks: "{{ fleet_verdict.next | default('') }}.yml"
+  ansible.builtin.include_tasks: "{{ fleet_verdict.next | default('no_tasks') }}.yml"
   when: fleet_verdict.next | default('') is truthy
   run_once: "{{ fleet_look.is_in_step and not fleet_verdict.next | default('') }}"  # noqa: run-once[task]
