@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet impo
 from ansible_collections.metal.nodenet.plugins.modules import _prepare_node, kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
+    NODE_VARIABLES,
     Variables,
     role_options,
     role_variables,
@@ -279,9 +280,10 @@ def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
 def test_tags_select_the_steps_of_the_role_node(fleet: Fleet) -> None:
     play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}]))
     variables = {**DISABLED, "prerequisites_ip_forward": True, "persistence_units": "never",
-                 "kube_nat_services": [service()]}
+                 "kube_nat_services": [service()], "nodenet_commit_confirm": False}
 
     def done() -> list[bool]:
+        """A guard would install the agent, too."""
         return [(fleet.folder / "sysctl.conf").exists(), "KUBE-SERVICES" in fleet.nodes["node-1"].save("ipv4"),
                 (fleet.state_dir("node-1") / "agent/nodenet.pyz").exists()]
 
@@ -338,14 +340,17 @@ def test_a_role_sets_all_options_of_its_modules(module: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("role", "module"), PAIRS)
 def test_variables_have_the_types_defaults_and_choices_of_the_module_options(role: str, module: str) -> None:
-    document = yaml.safe_load((TOP / f"roles/{role}/meta/argument_specs.yml").read_text())
-    variables = document["argument_specs"]["main"]["options"]
+    variables, of_node = _role_spec(role), _role_spec("node")
     prefix = f"{role}_{module.removeprefix('calico_')}_"
     for name, option in _documented(module).items():
         variable = variables.get(f"{prefix}{name}", variables.get(f"{role}_{name}"))
         if name in INTERNAL or (role, name) in WITHOUT_VARIABLE:
             continue
         assert variable is not None, name
+        if name in NODE_VARIABLES and "default" not in variable:
+            variable = {**variable, "default": of_node[NODE_VARIABLES[name]].get("default")}
+            if variable["default"] in ([], {}):
+                variable["default"] = None
         expected = {"default": option.get("default"), "choices": option.get("choices"),
                     "type": option.get("type", "str")}
         # Ansible would refuse null for a variable with an empty default, and for a list with choices.
@@ -355,6 +360,11 @@ def test_variables_have_the_types_defaults_and_choices_of_the_module_options(rol
             assert f"Each item is one of {', '.join(f'V({choice})' for choice in choices)}." in variable["description"]
             expected["choices"] = None
         assert {key: variable.get(key) for key in expected} == expected, name
+
+
+def _role_spec(role: str) -> dict[str, Any]:
+    document = yaml.safe_load((TOP / f"roles/{role}/meta/argument_specs.yml").read_text())
+    return dict(document["argument_specs"]["main"]["options"])
 
 
 def _documented(module: str) -> dict[str, Any]:
