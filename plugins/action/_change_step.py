@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import gc
 from collections.abc import Callable
 from functools import cached_property
 from typing import Any
@@ -51,6 +52,8 @@ class ActionModule(Step):
 
     def step(self, step: str, arguments: dict[str, Any]) -> dict[str, Any]:
         """Return the result of the step."""
+        # This process is a fork. A collection of garbage would copy all memory of the main process.
+        gc.freeze()
         steps: dict[str, Callable[..., dict[str, Any]]] = {
             "check_variables": self._check_variables, "look": self._look, "join": self._join,
             "summarise": self._summarise, "refuse": self._refuse,

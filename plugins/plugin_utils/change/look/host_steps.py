@@ -17,7 +17,7 @@ from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.rule_request import ModuleCluster, RuleRequest, RuleRequests
 from ...common.report.repeats import alike_on_all_nodes
 from ...common.report.results import UNREACHABLE, error_of
-from ...common.runtime.inner_action import load_action
+from ...common.runtime.inner_action import load_plugin
 from ...common.runtime.private_names import remove_sent_files, task_of
 from ...common.runtime.python import NEWER_PYTHON, run_on_node
 from ...common.runtime.transfer import remote_state_dir
@@ -130,7 +130,8 @@ class HostSteps:
         return answer
 
     def _load(self, is_check: bool) -> Any:
-        action = load_action(self.action, KUBE_PROXY, KUBE_PROXY, {})
+        # Ansible keeps no bytecode of collections, so each host would compile another plugin of ours.
+        action = load_plugin(self.action, "ansible.builtin.normal", f"metal.nodenet.{KUBE_PROXY}", {})
         task_of(action).check_mode = is_check
         return action
 

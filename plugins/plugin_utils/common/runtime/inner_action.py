@@ -23,7 +23,7 @@ def load_action(outer: Any, plugin: str, module: str, arguments: Mapping[str, An
 
 def load_plugin(outer: Any, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
     """The same for any action plugin and module, by their full names."""
-    task = outer._task.copy()
+    task = outer._task.copy(exclude_tasks=True)
     task.action, task.args = module, dict(arguments)
     loaders = outer._shared_loader_obj
     return loaders.action_loader.get(plugin, task=task, connection=outer._connection, loader=outer._loader,
