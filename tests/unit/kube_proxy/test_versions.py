@@ -26,6 +26,7 @@ def test_option_layout_has_all_versions_and_defaults_to_detection() -> None:
     for role in ("kube_nat", "prerequisites"):
         specs = _yaml(f"roles/{role}/meta/argument_specs.yml")["argument_specs"]
         options.append(specs["main"]["options"][f"{role}_layout"])
-    assert [option["default"] for option in options] == ["auto"] * 3
+    # Without prerequisites_layout, kube_nat_layout applies.
+    assert [option.get("default") for option in options] == ["auto", "auto", None]
     assert list(map(layout_of, names)) == names
     assert f"| {names[1]} to {names[-1]} |" in (_TOP / "docs/versions.md").read_text(encoding="utf-8")
