@@ -116,7 +116,7 @@ def test_one_pin_writes_both_roles(site):
     assert (site.hosts_with("shop/cart"), site.hosts_with("10.96.0.0/12")) == (["node2"], ["node1"])
 
 
-def test_only_a_plan_of_the_inventory_alone_does_not_pin(site):
+def test_a_plan_pins_from_each_place_and_a_check_renews_that_of_the_inventory(site):
     site.review("--limit=node1").ok()
     reviewed, pin = (site.folder / PLAN).read_bytes(), {"nodenet_plan": PLAN}
     site.export(without=["shop/cart"])
@@ -133,7 +133,10 @@ def test_only_a_plan_of_the_inventory_alone_does_not_pin(site):
     site.set({"node1": pin})
     (site.folder / "host_vars").mkdir()
     site.fleet.write("host_vars/node2.yml", pin)
-    assert "in the inventory pins only" in site.write().ok().flat and site.hosts_with("shop/cart") == []
+    assert site.is_refused("The input has changed since the plan")
+    site.review().ok()
+    site.write().ok()
+    assert site.hosts_with("shop/cart") == []
 
 
 def test_a_plan_works_in_another_directory_and_with_a_byte_order_mark(site):

@@ -169,7 +169,7 @@ def test_losses_are_refused_for_the_whole_fleet_before_the_first_node_changes(wi
     fleet.playbook("plan").failed(f"Losses are refused: floating IP {FLOATING} (red in the summary)")
     assert junit_outcomes((fleet.folder / ".nodenet/plan.xml").read_bytes()) == {
         "node1": "failure", "node2": "passed", "node3": "passed"}
-    fleet.playbook("apply").failed("the run would break connections", "1 refused")
+    fleet.playbook("apply").failed(f"Losses are refused: floating IP {FLOATING}", "1 refused")
     assert fleet.saves() == before
     # The check before the batch accepts the same names, whichever variable refuses.
     window.set([], kube_nat_refuse=["losses"], nodenet_serial="100%")
