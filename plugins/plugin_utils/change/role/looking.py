@@ -165,6 +165,9 @@ class HostLook:
         results = {step: known.result for step, known in record.results.items() if not known.result.get("failed")}
         if self._variables.raw.get("nodenet_select") and any(result.get("followed") for result in results.values()):
             Display().warning(IGNORED_BY_FOLLOW)
+        if self._request.is_first_play:
+            # The later play reports the changes, and notifies the handlers.
+            return {}
         if self._is_check:
             return task_result(self._host, {**({PACKAGES: installed} if installed else {}), **results},
                                is_summarised=True)
