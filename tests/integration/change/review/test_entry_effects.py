@@ -113,9 +113,12 @@ def test_each_run_warns_once_and_is_not_refused(host, tmp_path, way):
     def write(**variables):
         return fleet.role("node", **variables) if way == "role" else fleet.run("metal.nodenet.apply", **variables)
 
-    for run in (write(), write(node_refuse=["losses"])):
+    in_summary = f"! floating IP {ADDRESS}: without effect node1"
+    warning = f"node1: floating IP {ADDRESS} is without effect"
+    # Only a run with changes has a summary.
+    for run, counts in ((write(), (1, 0)), (write(node_refuse=["losses"]), (0, 1))):
         run.ok()
-        assert run.flat.count(f"node1: floating IP {ADDRESS} is without effect") == 1, run.text
+        assert (run.flat.count(in_summary), run.flat.count(warning)) == counts, run.text
     review = fleet.role("node", "--check") if way == "role" else fleet.run("metal.nodenet.plan")
     review.ok()
-    assert review.flat.count(f"! floating IP {ADDRESS}: without effect node1") == 1, review.text
+    assert review.flat.count(in_summary) == 1, review.text
