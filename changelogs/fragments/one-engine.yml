@@ -17,6 +17,7 @@ minor_changes:
   - >-
     Molecule - without a playbook of your own, a pull request is reviewed with ``apply --check --diff`` instead of
     ``plan``. The review ignores ``nodenet_fail_on``.
+  - Modules - ``plan_report`` in a task of your own no longer advises ``node_calico_nat``, which only the role reads.
 breaking_changes:
   - >-
     All (can change rules) - In the roles, ``nodenet_cluster_file``, ``nodenet_cluster_objects``,
