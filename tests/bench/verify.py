@@ -43,7 +43,7 @@ def main(*sizes):
             objects["items"] += _add_peers(one, hosts)
             fleet = Fleet(Path(folder), dict.fromkeys(hosts, one), node_name="{{ inventory_hostname }}",
                           nodenet_cluster_file="cluster.json", node_calico_nat=True)
-            fleet.role("node", "--limit=node1", "--tags=kube_nat,calico_nat", node_remember=False,
+            fleet.role("node", "--limit=node1", node_prerequisites=False, node_persistence=False,
                        nodenet_commit_confirm=False, node_cluster=str(fleet.write("cluster.json", objects))).ok()
             playbooks = {} if ping else {"ping": str(fleet.write("ping.yml", _PING))}
             for name, playbook in {**playbooks, "verify": "metal.nodenet.verify"}.items():
