@@ -99,7 +99,7 @@ FILES = {
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
     "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
     "guard/trials.json": formats.OWN_TRIALS, "guard/left.json": formats.LEFT_RULES,
-    "result.json": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
+    "result.json": formats.WRITE_RESULT, "runs/*": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
@@ -152,7 +152,10 @@ def current_formats(folder):
     for path in stored_files(folder).values():
         kind = next(one for pattern, one in FILES.items() if path.match(pattern))
         content = json.loads(gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes())
-        assert content[kind.key] == kind.version, path
+        assert content.get(kind.key) == kind.version, path
+        if kind is formats.WRITE_RESULT:
+            # Its keys come from its types, below. A recording has only some of them.
+            continue
         found[kind.name].update(keys(content, content.get("module", "")))
         found[kind.name].update(f"marker: {one[4]}" for one in content.get("markers", {}).get("rules", ()))
         found[kind.name].add(f"file: {path.parent.name}/{re.sub('[0-9a-f]{64}', 'SHA256', path.name)}")

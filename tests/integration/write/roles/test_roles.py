@@ -348,9 +348,9 @@ def test_variables_have_the_types_defaults_and_choices_of_the_module_options(rol
             continue
         assert variable is not None, name
         if name in NODE_VARIABLES and "default" not in variable:
-            variable = {**variable, "default": of_node[NODE_VARIABLES[name]].get("default")}
-            if variable["default"] in ([], {}):
-                variable["default"] = None
+            # node_remember follows node_persistence, which is off in these roles.
+            default = False if name == "remember" else of_node[NODE_VARIABLES[name]].get("default")
+            variable = {**variable, "default": None if default in ([], {}, "") else default}
         expected = {"default": option.get("default"), "choices": option.get("choices"),
                     "type": option.get("type", "str")}
         # Ansible would refuse null for a variable with an empty default, and for a list with choices.
