@@ -168,6 +168,13 @@ def test_a_refused_role_is_noted_beside_the_inventory_or_in_the_named_directory(
         "node1": "role", "node2": "role"}
 
 
+def test_a_list_of_hosts_has_its_directory_in_the_home_directory(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path / "home"))
+    monkeypatch.chdir(tmp_path)
+    refuse_role("node1", inventory_dir="None")
+    assert failed_attempts(str(tmp_path / "home/.nodenet")).keys() == {"node1"}
+
+
 @pytest.mark.parametrize(("content", "is_replaced"), [("[", True), ('{"hosts": 1}', True), ('{"version": 99}', False)])
 def test_a_refused_role_never_raises(tmp_path, content, is_replaced):
     path = tmp_path / "failed-attempts.json"

@@ -60,7 +60,9 @@ def controller_directory(variables: Variables) -> str:
 
 
 def _default_directory(variables: Variables) -> str:
-    return _absolute(f"{variables.get('inventory_dir') or '~'}/.nodenet")
+    # With "-i node1,", Ansible sets the variable to the text "None".
+    folder = str(variables.get("inventory_dir"))
+    return _absolute(f"{folder if os.path.isabs(folder) else '~'}/.nodenet")
 
 
 def _absolute(path: str) -> str:
