@@ -163,8 +163,7 @@ class HostLook:
         if errors := step_errors(modules):
             raise AnsibleActionFail(errors)
         results = {step: known.result for step, known in record.results.items() if not known.result.get("failed")}
-        if self._variables.raw.get("nodenet_select") and any(result.get("followed") for result in results.values()):
-            Display().warning(IGNORED_BY_FOLLOW)
+        self._warn_about_selection(results)
         if self._request.is_first_play:
             # The later play reports the changes, and notifies the handlers.
             return {}
@@ -178,6 +177,10 @@ class HostLook:
             # The summary and the write show the rest.
             return done
         return self._result_without_work(results, done)
+
+    def _warn_about_selection(self, results: dict[str, dict[str, Any]]) -> None:
+        if self._variables.raw.get("nodenet_select") and any(result.get("followed") for result in results.values()):
+            Display().warning(IGNORED_BY_FOLLOW)
 
     def _result_without_work(self, results: dict[str, dict[str, Any]], done: dict[str, Any]) -> dict[str, Any]:
         """No summary follows for such a host, so the task shows its warnings. ``done``: from ``_clear_the_way``."""
