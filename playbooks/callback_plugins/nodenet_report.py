@@ -33,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result 
     finish_result,
     result_statistics,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_task import take_notes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import kill_commands
@@ -173,7 +174,7 @@ class CallbackModule(CallbackBase):
 
     def _print(self, last: LastLines) -> None:
         # The notes are not wrapped like the table, so that their commands can be pasted.
-        for lines, end in (([*last.notes, *last.guards], "\n\n"), (last.table, "\n")):
+        for lines, end in (([*take_notes(), *last.notes, *last.guards], "\n\n"), (last.table, "\n")):
             if lines:
                 output.show("\n".join(map(printable, lines)) + end)
         if self._report:

@@ -82,16 +82,9 @@ def show_review(store: ReviewStore, review: UseReview, saved: Sequence[str] = ()
         red.add(refusal)
         last = ["", refusal]
     lines = [*(line for line, _is_red in entries), "", *format_counts(review.fleet), *saved, *last]
-    if is_last:
-        _show_notes()
     (print_report if is_last else show_report)(lines, red=red)
     for name, counted in review.counted().items():
         store.counted[name] = dict(Counter(store.counted.get(name)) | counted)
-
-
-def _show_notes() -> None:
-    if notes := take_notes():
-        show_report(notes)
 
 
 def _refusal(review: UseReview, pin: str, is_plan: bool) -> str:
@@ -203,7 +196,8 @@ def finish_command() -> None:
         for end in EARLIER_ENDS:
             end()
         finish_earlier_uses(is_cut_short=not RUN.has_succeeded())
-        _show_notes()
+        if notes := take_notes():
+            show_report(notes)
         entries = current_entries()
         # Ansible counts no failure for a host that ``meta: end_host`` has taken out of its batch.
         has_lost_batch = not stop_of(entries) and RUN.has_succeeded() and bool(JournalBatch(entries).unconfirmed)
