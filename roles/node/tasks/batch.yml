@@ -13,7 +13,7 @@
       register: fleet_turn
 
     - name: Change the nodes
-      ansible.builtin.include_tasks: "{{ 'checked_' if fleet_verdict.has_checks | default(true) else '' }}write.yml"
+      ansible.builtin.include_tasks: "{{ fleet_verdict.write | default('checked_write') }}.yml"
   rescue:
     # The last task of the batch reports the error.
     - name: Roll back

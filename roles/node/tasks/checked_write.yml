@@ -16,7 +16,7 @@
     step: write
 
 - name: Run the probes
-  ansible.builtin.include_tasks: probes.yml
+  ansible.builtin.include_tasks: "{{ 'probe_tasks' if fleet_turn.probe_tasks | default(true) else 'probes' }}.yml"
   when: fleet_turn.probes is truthy or fleet_turn.probe_tasks is truthy
   run_once: "{{ not fleet_batch.has_probes | default(true) }}"  # noqa: run-once[task]
 

@@ -93,9 +93,15 @@ def batches_result(review: str, hosts: Sequence[str]) -> dict[str, Any]:
     return {"canary": {host: batch.title for host, batch in batches.items() if batch.is_first},
             "later": {host: batch.title for host, batch in batches.items() if not batch.is_first},
             "forks": min((settings.window_settings.play.forks for settings in all_settings), default=1),
-            "has_checks": any(can_try(settings) or settings.window.probes or settings.window.probe_tasks
-                              for settings in all_settings),
-            "has_moves": bool(ReviewStore.read().verdict_notes.moves)}
+            "write": _write_tasks(all_settings), "has_moves": bool(ReviewStore.read().verdict_notes.moves)}
+
+
+def _write_tasks(all_settings: Sequence[HostSettings]) -> str:
+    """Return the name of the shortest file of tasks that has the checks of all hosts."""
+    if any(map(can_try, all_settings)):
+        return "checked_write"
+    has_probes = any(settings.window.probes or settings.window.probe_tasks for settings in all_settings)
+    return "probed_write" if has_probes else "write"
 
 
 def _choose_next_canary(review: str, hosts: Sequence[str]) -> bool:
