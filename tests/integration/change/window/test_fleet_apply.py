@@ -149,7 +149,7 @@ def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fle
 def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> None:
     before = foreign(fleet)
     probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}
-    run = fleet.playbook("apply", nodenet_probes=[probe]).failed("node1: ", "The node was rolled back.")
+    run = fleet.playbook("apply", nodenet_probes=[probe]).failed("node1: ", "The node was rolled back")
     assert foreign(fleet) == before
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
     assert "rolled back node1 Run probe (command): never" in run.flat
@@ -166,7 +166,7 @@ def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
     elsewhere = f"{{{{ 'nodenet-test-none' if (fleet_probe | default({{}})).tcp is defined else '{name}' }}}}"
     probe = {"name": "over TCP", "tcp": {"host": "127.0.0.1", "port": 9}, "retries": 1, "delay": 1}
     fleet.playbook("apply", "--limit", "node1", nodenet_probes=[probe], ansible_netns_name=elsewhere).failed(
-        "probe over TCP: node1 is unreachable", "The node was rolled back.")
+        "probe over TCP: node1 is unreachable", "The node was rolled back")
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
 
 

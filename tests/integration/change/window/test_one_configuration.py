@@ -108,10 +108,10 @@ def test_a_missing_cluster_has_a_short_message(fleet, value, message):
     assert len(line) < 350
 
 
-def test_a_playbook_warns_if_it_reads_another_cluster_than_the_role(fleet):
+def test_a_playbook_warns_if_another_source_replaces_node_cluster(fleet):
     fleet.write("other.json", cluster(["10.244.1.6"]))
     fleet.set_variables(**BASE, nodenet_cluster_file="other.json")
-    assert "cluster.yml is ignored, because this playbook reads" in fleet.playbook("plan").ok().flat
+    assert "cluster.yml is ignored, because this run reads" in fleet.playbook("plan").ok().flat
 
 
 @pytest.mark.parametrize("is_stored", [True, False])

@@ -285,7 +285,7 @@ def test_a_removal_is_refused_and_accepted_like_any_loss(make_site, variable):
     before = site.fleet.saves()
     run = site.fleet.playbook("remove").failed("Losses are refused")
     assert site.fleet.saves() == before
-    option = shlex.split(run.text.rpartition("accept it with: ")[2].partition("\n")[0].rstrip("'\""))
+    option = shlex.split(run.stdout.partition("accept it with: ")[2].partition("\n")[0])
     site.fleet.playbook("remove", *option).ok()
     assert site.hosts_with("KUBE-") == []
 
