@@ -24,7 +24,7 @@ from ..report.fleet import Fleet, judge_fleet
 from ..report.refusal import unused_warnings
 from ..report.window import describe_window
 
-_NOT_REACHED = "the run has stopped before its last role, see above"
+_NOT_REACHED = "the run has stopped before this node was finished"
 
 
 class RecordedUse(NamedTuple):

@@ -91,7 +91,7 @@ def test_a_check_makes_and_renews_the_plan_of_a_later_play(site):
 def test_a_run_that_stops_before_a_host_has_no_pin(site, plays):
     site.fleet.write("site.yml", plays)
     site.export(pod=6)
-    assert "nodenet_plan=" not in site.review().failed("the run has stopped before its last role").flat
+    assert "nodenet_plan=" not in site.review().failed("the run has stopped before this node was finished").flat
     assert site.fleet.read(PLAN)["verdict"]["result"] == "unknown"
 
 

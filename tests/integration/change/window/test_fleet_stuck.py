@@ -235,5 +235,5 @@ def test_an_interrupted_playbook_reports_the_finished_nodes(fleet, name, stop, o
     assert playbook.returncode
     assert junit_outcomes(junit(fleet, name)) == {"node1": outcome, "node2": "error"}, output.read_text()
     for report in (output.read_text(), json.dumps(fleet.read(f".nodenet/{name}.json"))):
-        assert "the playbook was interrupted before" in " ".join(report.split())
+        assert "before this node was finished" in " ".join(report.split())
     wait_until(lambda: not clients(), "ssh has ended", 30)
