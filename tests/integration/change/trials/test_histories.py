@@ -182,7 +182,8 @@ def test_a_write_without_its_protections_says_so(site, tmp_path):
              prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
     for way, *options in (("role", "--check"), ("plan",)):
         assert "all nodes are written at once" in site.run(way, *options).ok().flat
-    assert "Use []" not in site.run("role", "--check", nodenet_serial="").failed("is not a list").flat
+    assert "a write refuses these variables" in site.run("role", "--check", nodenet_serial="").ok().flat
+    assert "Use []" not in site.run("role", nodenet_serial="").failed("is not a list").flat
     run = site.run("role", "--tags", "prerequisites", "--limit", "node1").ok()
     assert "This is run" in run.flat and written_batches(run) == [["node1"]] and not written(site)
 

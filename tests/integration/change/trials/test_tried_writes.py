@@ -270,7 +270,7 @@ def test_apply_names_the_variables_that_only_the_play_of_the_review_had(site):
     site.run("role", "--check",
              play={"vars": {"nodenet_probes": [FAILING]}, "vars_files": ["more.yml"], "serial": 1}).ok()
     options = ("-e", "nodenet_plan=reports/review.json", "-e", "nodenet_serial=3")
-    about_play = "The play of the review sets kube_nat_masquerade_all, nodenet_probes. Apply gets no"
+    about_play = "The play of the review sets kube_nat_masquerade_all, nodenet_probes. This run gets no"
     assert is_undone(site, "apply", "nodenet_probes no longer has", about_play, "has serial: [1]", options=options)
     assert is_undone(site, "apply", "kube_nat_masquerade_all has changed", about_play, options=(*options, *ONLY_NODE1),
                      nodenet_probes=[FAILING])
