@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -79,12 +80,11 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     plans = outcomes(fleet, {f"metal.nodenet.{module}": arguments})
     role = "kube_nat" if module == KUBE else "calico_nat"
     fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": [f"metal.nodenet.{role}"]}])
-    fleet.run("site.yml", "--check").failed()
+    output = fleet.run("site.yml", "--check").failed().stdout
+    messages = dict(re.findall(r"(?m)^fatal: \[(\S+)\]: (.*(?:\n .*)*)", output))
     fleet.playbook("plan").failed()
-    review = fleet.read(f".nodenet/review-{role}.json")
-    for saved in (review, fleet.read(".nodenet/plan.json")):
+    for saved in (fleet.read(f".nodenet/review-{role}.json"), fleet.read(".nodenet/plan.json")):
         assert plans == {host: (saved["hosts"].get(host) or {}).get(module, FAILED) for host in cases}
-    messages = review["failed"]
 
     assert plans["written"] == ""
     refused = {f"{option}-{kind}": lists[option] for option in lists for kind in VALUES if is_refused(option, kind)}

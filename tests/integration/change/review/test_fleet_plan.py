@@ -63,7 +63,9 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     report = (fleet.folder / ".nodenet/plan.md").read_text()
     assert report.count("\n## node") == 1
     assert "+-A KUBE-SERVICES -d 10.96.0.1/32" in report
-    assert planned.stdout.endswith(f"\nReport: {fleet.folder}/.nodenet/plan.html\n")
+    assert planned.stdout.splitlines()[-2:] == [
+        f"Report: {fleet.folder}/.nodenet/plan.html",
+        "To write exactly this, run the play or apply with: -e nodenet_plan=.nodenet/plan.json"]
     assert "+ -A KUBE-SERVICES -d 10.96.0.1/32" in (fleet.folder / ".nodenet/plan.html").read_text()
 
 
