@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 import shlex
 
-from live.life.world import demand
+from live.life.world import demand, hosts_of
 
 
 class PrintedCommands:
@@ -25,12 +25,12 @@ class PrintedCommands:
             return
         text, playbook, options = world.printed[number]
         run = world.run(playbook, *options, typed=shlex.split(text))
-        limit = next((option.partition("=")[2].split(",") for option in options if option.startswith("--limit=")),
-                     self._model.members)
+        limit = hosts_of(" ".join(options), self._model.members)
         strangers = run.count("ok").keys() - set(limit)
         demand(not strangers, 10, f"the command contacts {sorted(strangers)}, which were not in its run")
         if "metal.nodenet.rollback" in text:
-            outcome = self._check_undo(text, run, limit)
+            # A command can be for a part of its run, such as the first of two plays.
+            outcome = self._check_undo(text, run, hosts_of(text, limit))
             world.counts[f"printed undo {outcome}"] += 1
         world.check_connections(3)
 

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from live.life.controller import FIRST_HOST, PLAN
 from live.life.fleet_model import PROXY
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
-from live.life.world import NO_OPTIONS, demand, some
+from live.life.world import NO_OPTIONS, demand, hosts_of, some
 from support.harness.waiting import wait_until
 from support.networks.window_network import FAR
 
@@ -261,8 +261,12 @@ class Windows:
         if not run.code and set(self._model.proxied) & run.count("ok").keys():
             self._world.counts["write passed beside kube-proxy"] += 1
         if not run.code and not self._controller.commit:
-            offers = "metal.nodenet.rollback" in " ".join(self._controller.report("result.json")["advice"])
-            demand(offers == bool(guarded), 10, f"the run has changed {guarded}, and offers an undo: {offers}")
+            offers = [line for line in self._controller.report("result.json")["advice"]
+                      if "metal.nodenet.rollback" in line]
+            demand(bool(offers) == bool(guarded), 10, f"the run has changed {guarded}, and offers {offers}")
+            covered = {host for line in offers if line.startswith("To undo this run:")
+                       for host in hosts_of(line, guarded)}
+            demand(covered >= set(guarded), 10, f"the run has changed {guarded}, but its undo is for {sorted(covered)}")
 
     def _run(self, command, change, fault, victim, by_host):
         """Run a write with its fault. Return the run, and the hosts on which it has come to the probe."""

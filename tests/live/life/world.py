@@ -78,6 +78,12 @@ def commands_in(output):
             yield from re.findall(r"\bansible-playbook -.*metal\.nodenet\..*", line.rstrip())
 
 
+def hosts_of(command, default):
+    """Return the hosts to which a command is limited."""
+    limit = re.search(r"--limit[ =](\S+)", command)
+    return limit[1].split(",") if limit else default
+
+
 def eventually(check):
     """Repeat a check until it passes, because followers and the discovery of neighbours take a moment."""
     start = time.monotonic()
