@@ -49,6 +49,11 @@ def outcomes(fleet, task):
     return fleet.read("outcomes.json")
 
 
+def failures(run):
+    """Return what Ansible has printed about the failure of each host."""
+    return dict(re.findall(r"(?m)^fatal: \[(\S+)\]: (.*(?:\n .*)*)", run.stdout))
+
+
 def host_variables(module, options):
     """Return the same options for a task, and as the variables of the roles."""
     return {"node_kube_nat": module == KUBE, "node_calico_nat": module != KUBE,
@@ -80,8 +85,7 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     plans = outcomes(fleet, {f"metal.nodenet.{module}": arguments})
     role = "kube_nat" if module == KUBE else "calico_nat"
     fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": [f"metal.nodenet.{role}"]}])
-    output = fleet.run("site.yml", "--check").failed().stdout
-    messages = dict(re.findall(r"(?m)^fatal: \[(\S+)\]: (.*(?:\n .*)*)", output))
+    messages = failures(fleet.run("site.yml", "--check").failed())
     fleet.playbook("plan").failed()
     for saved in (fleet.read(f".nodenet/review-{role}.json"), fleet.read(".nodenet/plan.json")):
         assert plans == {host: (saved["hosts"].get(host) or {}).get(module, FAILED) for host in cases}
@@ -95,7 +99,9 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     removing = "allowed_external_ips" if module == KUBE else "mappings"
     assert plans[f"{removing}-empty"] not in ("", FAILED)
 
-    fleet.playbook("apply").failed("No node was changed", *(f"{host}: {name}: " for host, name in refused.items()))
+    messages = failures(fleet.playbook("apply").failed("No node was changed"))
+    for host, variable in refused.items():
+        assert f"{variable}: " in messages[host]
     for_apply = {host for host, plan in plans.items() if plan == FAILED} - refused.keys()
     if for_apply:
         run = fleet.playbook("apply", f"--limit={','.join(for_apply)}").failed()
