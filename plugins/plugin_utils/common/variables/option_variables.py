@@ -39,8 +39,6 @@ def name_inputs(message: str, names: Mapping[str, str], values: Mapping[str, Any
                   if blank.option in match[1].split(", ")]
         text = f"{' and '.join(blanks)}, so " if blanks else ""
         text += f"there is no input. Set {names['cluster']} or {names[options[0]]}"
-        if names["cluster"] == "node_cluster":
-            text += " in the inventory. Only the playbooks also take nodenet_cluster_file and nodenet_cluster_api"
         return f"{text}. To remove the last entry of a node, set {names[options[0]]}: []"
 
     def several_inputs(match: re.Match[str]) -> str:
