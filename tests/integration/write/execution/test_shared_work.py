@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import
 from support.harness.node import node
 
 POOL = {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
-OUTLOOK = {"compares_all": True, "expectations": None, "is_pinned": False}
+OUTLOOK = {"compares_all": True, "expectations": None, "is_pinned": False, "effects": None}
 
 
 def run_steps(agent, options, check=False, environment=None, **arguments):
