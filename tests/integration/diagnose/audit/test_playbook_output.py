@@ -75,7 +75,8 @@ def test_a_long_task_shows_its_progress(monkeypatch):
     monkeypatch.setenv("ANSIBLE_PYTHON_INTERPRETER", "auto")
     lines, seconds = [], 0
     console = console_in_verify(1000, show=lines.append, monotonic=lambda: seconds)
-    result = Mock(**{"task.run_once": False})
+    result = Mock(**{"task.run_once": False, "task.throttle": 0})
+    console.v2_playbook_on_task_start(result.task)
     for done in range(1, 1001):
         seconds = done / 40
         (console.v2_runner_on_ok if done % 2 else console.v2_runner_on_skipped)(result)
