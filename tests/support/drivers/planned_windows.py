@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_pla
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 
-from support.drivers.planning import MODULES, ForkedModules, record_plan
+from support.drivers.planning import MODULES, ForkedModules, changes_of, record_plan
 from support.generators import random_windows
 from support.generators.random_windows import STRAY
 from support.networks.window_network import NODES, PODS, WindowNetwork, version_of
@@ -92,8 +92,9 @@ class Windows:
             record_plan(plan, folder, host, gate)
         fleet = read_fleet(folder, NODES, {})
         assert fleet.failed.keys() == NODES.keys() - plans.keys()
-        return fleet, any(judge({host: plan.record(host, gate).evidence()}, taken_over=fleet.verdict.taken_over).refused
-                          for host, plan in plans.items())
+        verdicts = (judge({host: changes_of(plan, host, gate).evidence()}, taken_over=fleet.verdict.taken_over)
+                    for host, plan in plans.items())
+        return fleet, any(verdict.refused for verdict in verdicts)
 
     def apply(self, inventory, hosts=NODES):
         for host in hosts:

@@ -56,7 +56,7 @@ def test_only_a_bridge_whose_traffic_the_rules_will_drop_is_lost(host, tmp_path,
     def found(sets):
         step = {"name": "service_loop_block", "module": "service_loop_block",
                 "options": {"cidrs": ["10.96.0.0/16"], "state_dir": str(tmp_path)}}
-        request = {"compares_all": True, "expectations": None, "is_pinned": False,
+        request = {"compares_all": True, "expectations": None, "is_pinned": False, "effects": None,
                    "bridge_calls": {"br_netfilter": False, "bridge_nf_call": sets}}
         result = host.run_module(steps, {"steps": [step], "outlook": request}, check=True)
         return result["step_results"]["service_loop_block"].get("nodenet_cut_bridges", {})

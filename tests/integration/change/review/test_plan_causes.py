@@ -421,7 +421,7 @@ def test_six_edits_on_three_dual_stack_nodes(tmp_path):
             record_plan(plan, tmp_path, name, Gate())
     fleet = only_edits(read_fleet(tmp_path, hosts, {}))
     shown = [*(line for line, _is_red in terminal_lines(fleet.entries)), "", *format_counts(fleet)]
-    print(*shown, *write_review(fleet, tmp_path, "review", {}), sep="\n")
+    print(*shown, *write_review(fleet, tmp_path, "review", {}, {}, ()), sep="\n")
     assert len(shown) <= 25 and max(map(len, shown)) <= 120
     assert [(entry.title, entry.is_loss) for entry in fleet.entries] == [
         ("kube_nat_nodeport_addresses", True), ("calico_nat_masq_interface_filter", True),

@@ -43,6 +43,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.saved
     save_pod_directory,
 )
 from fuzz.budget import sample_size
+from support.drivers.planning import changes_of
 from support.drivers.previews import previewed
 from support.drivers.proposals import BASE, manifest, running_pod
 from support.harness.node import node
@@ -97,7 +98,7 @@ class Nodes:
 
     def fleet(self, plans, accepted=(), errors=None, shown=None):
         return judge_fleet(HostChanges(host, error=errors[host]) if host in (errors or {})
-                           else plan.record(host, Gate(["losses"], accepted), (shown or {}).get(host))
+                           else changes_of(plan, host, Gate(["losses"], accepted), (shown or {}).get(host))
                            for host, plan in plans.items())
 
     def _options(self, host, pod, emptied, moved):
@@ -157,7 +158,7 @@ def test_the_gate_of_a_plan_fails_closed(nodes, seed, rounds):
         assert {harm.subject for harm in busy.refused} == {harm.subject for harm in verdict.refused}, (edits, moved)
         if not is_refused:
             # The check before each batch knows the moves.
-            assert not any(judge({host: plan.record(host, Gate(["losses"], accepted)).evidence()},
+            assert not any(judge({host: changes_of(plan, host, Gate(["losses"], accepted)).evidence()},
                                  taken_over=verdict.taken_over).refused for host, plan in plans.items()), edits
             continue
         host = chance.choice(HOSTS)
