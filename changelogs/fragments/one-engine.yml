@@ -18,6 +18,12 @@ minor_changes:
     Molecule - without a playbook of your own, a pull request is reviewed with ``apply --check --diff`` instead of
     ``plan``. The review ignores ``nodenet_fail_on``.
   - Modules - ``plan_report`` in a task of your own no longer advises ``node_calico_nat``, which only the role reads.
+  - >-
+    Change windows - if ``plan`` cannot read the cluster, it saves all its reports, with failed hosts and the verdict
+    ``unknown``.
+bugfixes:
+  - Change windows - ``apply`` no longer crashes after the write of the canary if ``node_state_dir`` is not set.
+  - Change windows - with a list of hosts as the inventory, ``nodenet_dir`` is ``~/.nodenet``, not ``None/.nodenet``.
 breaking_changes:
   - >-
     All (can change rules) - In the roles, ``nodenet_cluster_file``, ``nodenet_cluster_objects``,
@@ -27,6 +33,10 @@ breaking_changes:
     All (can change rules) - The roles ``kube_nat``, ``calico_nat``, ``prerequisites`` and ``persistence`` now also read
     the variables ``node_*``, such as ``node_cluster`` and ``node_state``. If your inventory has these for another play,
     set the role's own variable, such as ``kube_nat_state``, which wins.
+  - >-
+    All (can change rules) - The role ``prerequisites`` alone now follows ``kube_nat_layout``, ``kube_nat_mode`` and
+    the other options of the modules, as it does within ``node``. Its own variables, such as ``prerequisites_layout``,
+    win.
   - >-
     All - Step 1. Run your playbook with ``--check``, or ``plan``, and read the summary and the warnings before you
     write.
