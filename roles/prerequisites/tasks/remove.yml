@@ -1,4 +1,7 @@
 ---
+- name: Check the version of ansible-core
+  ansible.builtin.import_tasks: ../../node/tasks/check_ansible.yml
+
 - name: Remove the sysctl file and the module file
   ansible.builtin.import_role:
     name: metal.nodenet.node
