@@ -67,12 +67,13 @@ def test_the_role_and_the_playbooks_agree_on_node_cluster_and_composed_lists(fle
 
 def test_molecule_expects_and_applies_the_composed_lists(fleet):
     write_files(fleet.folder, COMPOSED)
-    fleet.write("settings.yml", {"inventory": "inventory.yml", "cluster": "cluster.yml"})
+    (fleet.folder / "config").mkdir()
+    settings = fleet.write("config/settings.yml", {"inventory": "inventory.yml", "cluster": "cluster.yml"})
     directories = {f"MOLECULE_{name}_DIRECTORY": str(fleet.folder) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
     variables = Scenario(directories, print).host_variables()["node1"]
     assert (variables[MAPPINGS], variables[CIDRS]) == ([MAIL, WEB], ["203.0.113.0/25", "203.0.113.128/25"])
     # The command of converge, with a network namespace in place of a container.
-    command = isolated_playbook("", read_settings(fleet.folder / "settings.yml", fleet.folder), fleet.folder, {}, {})
+    command = isolated_playbook("", read_settings(settings, fleet.folder), fleet.folder, {}, {})
     fleet.playbook("apply", command[-2], nodenet_hosts="nodes", molecule_connection="metal.nodenet.netns").ok()
     assert not fleet.role("node").ok().changed()
 
