@@ -28,7 +28,6 @@ display = Display()
 class ActionModule(ActionBase):
     """Send the objects of the cluster to the node, and run the module there."""
 
-
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = Variables.of_task(self, task_vars)
