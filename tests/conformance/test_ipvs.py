@@ -204,7 +204,7 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
         run_playbook(tmp_path, "metal.nodenet.verify", nodenet_saves=".").failed(f"changed: {WEB}")
     assert "-w 0" in (tmp_path / ".nodenet/verify.html").read_text()
     run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=".", nodenet_cluster_objects=saved.items,
-                 source="10.244.1.9", service="default/web").failed("Answer: No", "table ipvs", "no real server")
+                 source="10.244.1.9", destination="default/web").failed("Answer: No", "table ipvs", "no real server")
 
 
 @pytest.mark.slow

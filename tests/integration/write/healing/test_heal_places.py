@@ -53,7 +53,8 @@ def reads_all_rules(agent, tmp_path):
     shims = Shims(tmp_path / "shims")
     (shims.folder / "calls").write_text("")
     for tool in ("iptables", "ip6tables"):
-        shims.add(f"{tool}-{agent.node.backend}-save", 'echo save >>$HERE/calls; exec $REAL "$@"')
+        for name in (f"{tool}-save", f"{tool}-{agent.node.backend}-save"):
+            shims.add(name, 'echo save >>$HERE/calls; exec $REAL "$@"')
     assert agent.ok("heal", environment=shims.environment) == ""
     return bool(shims.log("calls"))
 

@@ -19,6 +19,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.agent_archive import agent_archive
 from support.drivers.calico import MASQ
 from support.fakes.shims import Shims
 from support.harness.node import Node
@@ -39,9 +40,12 @@ def files(folder: Path) -> dict[str, bytes]:
 
 
 def arm(folder: Path, run_id: str = "run-1", seconds: float = 600) -> None:
-    """Write the file of an armed guard."""
+    """Write the file of an armed guard, and its agent."""
+    agent = folder / "guard-agent.pyz"
+    agent.write_bytes(agent_archive()[0])
     StateDir(str(folder)).write_json({"run_id": run_id, "since": time.time(), "deadline": time.time() + seconds,
-                                      "timer": "process", "agent": "", "controller": "tests"}, "guard", "armed.json")
+                                      "timer": "process", "agent": str(agent), "controller": "tests"},
+                                     "guard", "armed.json")
 
 
 def test_remember_stores_the_configuration_and_check_mode_predicts_it(kube_node: Node, tmp_path: Path) -> None:
