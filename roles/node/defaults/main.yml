@@ -19,7 +19,8 @@ node_lock_timeout: 10
 node_takeover: false
 node_verify: true
 node_diff_limit: 5000
-node_refuse: []
+# A template, so that the role can tell this default from an empty list that the user has set.
+node_refuse: "{{ [] }}"
 node_accept: []
 node_guard: ""
 node_expect_plans: {}

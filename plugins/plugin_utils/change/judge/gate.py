@@ -12,10 +12,13 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.results import ACCEPTED, REFUSED_EFFECTS
 from ...common.report.traffic import Change
+from ...common.variables.blank_variables import is_role_default
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import KUBE_PROXY, Variables, role_variables
 
 REFUSING = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
+#: Stands among the refused effects of a module for the default: the cause of a harm decides. See ``cause.py``.
+BY_CAUSE = "by cause"
 _ACCEPTING = ("nodenet_accept", "node_accept")
 
 
@@ -31,13 +34,18 @@ class Gate(NamedTuple):
 
     @classmethod
     def of(cls, variables: Variables) -> Gate:
-        """Return the gate of a host. Its lists add up. Raises ``AnsibleActionFail``."""
+        """Return the gate of a host. Raises ``AnsibleActionFail``.
+
+        Its lists add up. ``node_refuse`` replaces the default, and so does an empty list in another variable.
+        """
         # A loss can come from several modules together, so any variable refuses those of all.
         of_all = [LOSSES] if LOSSES in _items(variables, REFUSING) else []
         by_module = {}
         for module in MODULE_ORDER:
             names = ("nodenet_refuse", "node_refuse", role_variables(module)["refuse"])
             by_module[module] = list(dict.fromkeys([*of_all, *_items(variables, names)]))
+            if not any(name == "node_refuse" or not resolve(variables, name) for name in _given(variables, names)):
+                by_module[module].append(BY_CAUSE)
         return cls.of_modules(by_module, _items(variables, _ACCEPTING))
 
     @classmethod
@@ -45,6 +53,11 @@ class Gate(NamedTuple):
         """Return the gate of modules that refuse these effects."""
         return cls(list(dict.fromkeys(effect for effects in by_module.values() for effect in effects)), accepted,
                    by_module)
+
+    @property
+    def is_default(self) -> bool:
+        """Whether the cause of a harm decides, besides the effects that the variables add."""
+        return BY_CAUSE in self.refused
 
     def refused_by(self, module: str) -> Sequence[str]:
         """Return the effects that the changes of a module must not have."""
@@ -59,6 +72,11 @@ class Gate(NamedTuple):
     def as_fields(self, module: str = "") -> dict[str, Any]:
         """Return the keys that the recorded result of a module gets."""
         return {REFUSED_EFFECTS: list(self.refused_by(module)), ACCEPTED: list(self.accepted)}
+
+
+def _given(variables: Variables, names: Iterable[str]) -> list[str]:
+    return [name for name in names
+            if variables.read(name) is not None and not is_role_default(name, variables.raw[name])]
 
 
 def _items(variables: Variables, names: Iterable[str]) -> list[str]:

@@ -34,6 +34,7 @@ from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
+from .cause import Cause
 from .entry_effects import MissingEffect, is_among, missing_effects, reason_of
 from .evidence import HostEvidence
 from .expected.grades import Grade
@@ -85,6 +86,8 @@ class Harm(NamedTuple):
     is_of_bridge: bool = False
     #: The finding for an entry that loses its effect, without its host.
     lost_effect: MissingEffect | None = None
+    #: It decides under the default gate, which only reports a harm without one.
+    cause: Cause | None = None
 
     @property
     def names(self) -> set[str]:
@@ -325,6 +328,8 @@ def _is_refused(harm: Harm, evidence: HostEvidence, is_shown: bool) -> bool:
     """A strict window compares its other losses on each node. These need the results of all nodes."""
     needs_all_nodes = harm.lost_effect or harm.subject in evidence.floating_ips
     if evidence.shown and evidence.shown.is_strict and not is_shown and needs_all_nodes:
+        return True
+    if evidence.gate.is_default and harm.cause and harm.cause.is_refused_by_default:
         return True
     return not harm.refused_by or any(effect in evidence.gate.refused for effect in harm.refused_by)
 
