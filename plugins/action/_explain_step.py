@@ -30,7 +30,7 @@ from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.bundles.contents import has_members
 from ..plugin_utils.common.cluster.file import no_garbage_collection
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
-from ..plugin_utils.common.files import write_private
+from ..plugin_utils.common.files import make_report_folder, write_private
 from ..plugin_utils.common.report.output import print_report, show
 from ..plugin_utils.common.report.results import NODE_UNREACHABLE, error_of
 from ..plugin_utils.common.runtime.delegation import as_delegate
@@ -278,7 +278,7 @@ def _answer(progress: Progress) -> dict[str, Any]:
     answer = answer_of(progress.follower, progress.probes)
     lines = format_answer(answer, Display().columns)
     if progress.dest:
-        os.makedirs(progress.dest, mode=0o700, exist_ok=True)
+        make_report_folder(progress.dest)
         page = os.path.join(progress.dest, "explain.html")
         write_private(page, render_answer(progress.follower.question, answer).encode())
         lines.append(f"Report:   {page}")

@@ -12,7 +12,7 @@ import pickle
 import re
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TypeVar
 
@@ -22,6 +22,10 @@ from ...module_utils.cluster.file import ClusterFileError
 
 #: The top directory of the collection.
 COLLECTION = Path(__file__).resolve().parents[3]
+
+#: The default name of the directory for reports.
+REPORTS = ".nodenet"
+_GITIGNORE = "# The reports of metal.nodenet have the addresses and rules of your cluster.\n*\n"
 
 _Value = TypeVar("_Value")
 _snapshot_name = re.compile(r"cluster-([0-9a-f]{64})\.json\.gz").fullmatch
@@ -37,6 +41,21 @@ def sha256_in_name(path: str) -> str | None:
     """Return the SHA-256 in the file name of a snapshot, or None for other files."""
     match = _snapshot_name(os.path.basename(path))
     return match[1] if match else None
+
+
+def make_report_folder(path: str | Path) -> None:
+    """Create a private directory for reports, with a ``.gitignore`` that hides all of it. Raises ``OSError``.
+
+    A directory that exists may have the user's own files, so it gets none, unless it has the name that only the
+    collection uses. An existing ``.gitignore`` stays as it is.
+    """
+    folder = Path(path)
+    is_own = folder.name == REPORTS or not folder.is_dir()
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    if is_own and not os.path.lexists(folder / ".gitignore"):
+        # A directory that is read-only gets no reports either, and their writer says so.
+        with suppress(OSError):
+            write_private(str(folder / ".gitignore"), _GITIGNORE.encode())
 
 
 def write_private(path: str, data: bytes) -> None:

@@ -23,10 +23,12 @@ from ..common.long_lines import joined, quoted
 from ..common.report.write import collection_version
 from .ansible_cfg import configured_paths
 from .job_variables import RENDER_COMMAND
+from .junit import FILE_NAME as JUNIT_FILE
 from .settings import SETTINGS, find_settings
 
 _TEMPLATES = COLLECTION / "playbooks/files"
 _SCENARIO = "nodenet"
+_IGNORED_REPORTS = f"/{JUNIT_FILE}\n/review.html\n/review.md\n"
 _CI_FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
 _PREVIEW_FILES = {"github": ".github/workflows/nodenet-preview.yml", "gitlab": ".gitlab/nodenet-preview.yml"}
 #: The lines of the preview's templates that have its variables and the command that renders the manifests.
@@ -154,6 +156,7 @@ def _add_scenario(additions: Additions, scenario: str, sources: Sequence[str], c
             text = text.replace(old, new)
         if not additions.add(name, text):
             additions.kept.append(name)
+    additions.add(str((folder / ".gitignore").relative_to(additions.top)), _IGNORED_REPORTS)
 
 
 def _collections_setting(top: Path, ansible_cfg: Path | None) -> str:

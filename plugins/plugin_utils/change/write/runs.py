@@ -24,7 +24,7 @@ from ansible.utils.display import Display
 from ....module_utils.agent.commit_confirm.guard import format_time
 from ....module_utils.stored.format import StateError
 from ....module_utils.stored.formats import FAILED_ATTEMPTS, LAST_RUN
-from ...common.files import write_private
+from ...common.files import REPORTS, make_report_folder, write_private
 from ...common.report.host_ranges import compact_hosts
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
@@ -62,7 +62,7 @@ def controller_directory(variables: Variables) -> str:
 def _default_directory(variables: Variables) -> str:
     # With "-i node1,", Ansible sets the variable to the text "None".
     folder = str(variables.get("inventory_dir"))
-    return _absolute(f"{folder if os.path.isabs(folder) else '~'}/.nodenet")
+    return _absolute(f"{folder if os.path.isabs(folder) else '~'}/{REPORTS}")
 
 
 def _absolute(path: str) -> str:
@@ -77,7 +77,7 @@ def new_run_id() -> str:
 def save_last_run(folder: str, run_id: str, host: str) -> None:
     """Note on the controller that a run changes a host, for a rollback that ``--limit`` keeps away from that host."""
     path = os.path.join(folder, _LAST_RUN_FILE)
-    os.makedirs(folder, mode=0o700, exist_ok=True)
+    make_report_folder(folder)
     LAST_RUN.check_replaceable(path)
     write_private(path, json.dumps(LAST_RUN.stamp({"run_id": run_id, "host": host})).encode())
 

@@ -17,7 +17,7 @@ from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import one_line
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import LAST_SERVICES
-from ..files import file_errors, sha256_in_name, sha256_of, write_private
+from ..files import file_errors, make_report_folder, sha256_in_name, sha256_of, write_private
 from .export_versions import save_versions, versions_path
 from .saved_pods import index_path, save_pod_directory
 
@@ -43,7 +43,9 @@ class SnapshotFolder:
     def __init__(self, path: str) -> None:
         self.path = os.path.abspath(path)
         try:
-            os.makedirs(self.path, mode=0o700, exist_ok=True)
+            # The playbooks keep snapshots below the reports, and may write them first.
+            make_report_folder(os.path.dirname(self.path))
+            make_report_folder(self.path)
             status = os.stat(self.path)
         except OSError as error:
             raise ClusterFileError(f"dest: {self.path} cannot be used: {error.strerror}") from None

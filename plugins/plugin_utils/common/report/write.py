@@ -15,7 +15,7 @@ from typing import Any
 import yaml
 from ansible.release import __version__ as ansible_version
 
-from ..files import COLLECTION, write_private
+from ..files import COLLECTION, make_report_folder, write_private
 from ..runtime.awx import is_awx_job
 from .earlier_files import PLAN_REPORT, READINESS_REPORT, VERIFY_REPORT, remove_report
 from .junit import Case, error_cases, format_junit
@@ -49,7 +49,7 @@ def about_report(snapshot: dict[str, Any]) -> dict[str, str]:
 
 def write_junit(folder: Path, name: str, cases: Iterable[Case], about: Mapping[str, str]) -> dict[str, str]:
     """Write the JUnit file, and return its path as a return value of the module."""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    make_report_folder(folder)
     path = str(folder / f"{name}.xml")
     write_private(path, format_junit(name, list(cases), about))
     return {"junit": path}
@@ -57,7 +57,7 @@ def write_junit(folder: Path, name: str, cases: Iterable[Case], about: Mapping[s
 
 def write_page(page: Page, folder: Path, name: str) -> dict[str, str]:
     """Write the HTML page, and return its path as a return value of the module."""
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    make_report_folder(folder)
     path = str(folder / name)
     write_private(path, render_page(page).encode())
     return {"html": path}

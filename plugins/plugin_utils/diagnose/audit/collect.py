@@ -20,7 +20,7 @@ from ....module_utils.cluster.kept_fields import MARKER_KIND
 from ....module_utils.cluster.reduce import compress_items
 from ....module_utils.node_state.saved_names import COLLECTED
 from ...common.cluster.workload_fields import kind_of, reduce_workload
-from ...common.files import file_errors, write_private
+from ...common.files import file_errors, make_report_folder, write_private
 from ...common.report.results import results_folder
 from .collected import Collected, without_secrets
 
@@ -39,7 +39,7 @@ def _folder(host: str) -> Path:
 def write_archive(path: str, objects: Iterable[Any], hosts: Sequence[str]) -> list[str]:
     """Write the archive, for the current user only. Return the hosts that it lacks. Raises ``OSError``."""
     files = {host: sorted(_folder(host).glob("*.gz")) for host in hosts}
-    os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+    make_report_folder(os.path.dirname(path))
     with tempfile.TemporaryDirectory(prefix=".nodenet-", dir=os.path.dirname(path)) as folder:
         temporary = os.path.join(folder, "archive")
         with tarfile.open(temporary, "w:gz", compresslevel=1) as archive:

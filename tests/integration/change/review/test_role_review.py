@@ -73,8 +73,8 @@ def test_the_role_and_plan_print_the_same_summary_and_diffs(window):
     assert "What changes for connections" not in run.stdout
     assert any(line.startswith("+-A cali-cidr-block") for line in diff_lines(run))
     saved = window.fleet.folder / "saved"
-    assert sorted(path.name for path in saved.iterdir()) == ["review.html", "review.json", "review.md", "review.xml",
-                                                             "snapshots"]
+    assert sorted(path.name for path in saved.iterdir()) == [".gitignore", "review.html", "review.json", "review.md",
+                                                             "review.xml", "snapshots"]
     assert window.fleet.read("saved/review.json")["entries"] == window.fleet.read(".nodenet/plan.json")["entries"]
     counts = dict(re.findall(r'"(nodenet_review_\w+)": (\d+)', run.stdout.partition("CUSTOM STATS")[2]))
     assert counts == {"nodenet_review_changes": "4", "nodenet_review_losses": "1", "nodenet_review_changed_hosts": "3",

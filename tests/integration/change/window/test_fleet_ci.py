@@ -30,7 +30,7 @@ def outcomes(fleet, name):
 
 
 def files(fleet):
-    return {path.name for path in (fleet.folder / ".nodenet").iterdir() if path.is_file()}
+    return {path.name for path in (fleet.folder / ".nodenet").iterdir() if path.is_file()} - {".gitignore"}
 
 
 @pytest.mark.ci

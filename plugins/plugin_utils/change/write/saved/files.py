@@ -14,7 +14,7 @@ from pathlib import Path
 
 from .....module_utils.stored.format import NewerFormatError, StateError
 from .....module_utils.stored.formats import WRITE_RESULT
-from ....common.files import write_private
+from ....common.files import make_report_folder, write_private
 from .content import SavedResult
 from .markdown import RUNS, own_name
 
@@ -26,7 +26,7 @@ _KEPT = 20
 @contextmanager
 def folder_lock(folder: str) -> Iterator[None]:
     """Create a folder, and let one process at a time change its files. Raises ``OSError``."""
-    os.makedirs(folder, mode=0o700, exist_ok=True)
+    make_report_folder(folder)
     lock = os.open(folder, os.O_RDONLY)
     try:
         # NFS cannot lock a directory.
@@ -65,7 +65,7 @@ def save_result(folder: str, result: SavedResult, markdown: str, names: Sequence
     contents = {"json": data, "md": markdown.encode()}
     own = [os.path.join(folder, own_name(name)) for name in names]
     if has_written:
-        os.makedirs(os.path.join(folder, RUNS), mode=0o700, exist_ok=True)
+        make_report_folder(os.path.join(folder, RUNS))
     for path in (*(own if has_written else ()), os.path.join(folder, _LAST)):
         for suffix, content in contents.items():
             write_private(f"{path}.{suffix}", content)
