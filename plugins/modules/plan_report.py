@@ -44,13 +44,14 @@ options:
     default: []
   fail_on:
     description:
-      - The verdicts for which an audit returns RV(failure).
+      - The verdicts for which an audit returns RV(failure). V(incomplete) is the verdict V(not compared) for rules
+        that the node uses.
       - V(changes) is for plans. With it, a plan returns RV(failure) if a host would change, and V(not compared) also
         applies to the plan. If it is the only entry, an audit uses the default.
     type: list
     elements: str
-    choices: [broken, differs, failed, not compared, changes]
-    default: [broken, differs, failed]
+    choices: [broken, differs, failed, incomplete, not compared, changes]
+    default: [broken, differs, failed, incomplete]
   merge:
     description:
       - Report one audit that consists of these partial results. Each is the path of a C(verify.json), or a value in

@@ -26,13 +26,14 @@ from ..reconcile.drift import NOT_DELIVERED, RULES_STALE, findings_of
 from ..reconcile.owner import running_owners
 from ..reconcile.result import SUMMARY, RunResult
 from .changes import Changes, service_of, services_in
-from .comparison import LEFT_OUT, Compared, Comparison
+from .comparison import LEFT_OUT, NO_PROXY, Compared, Comparison
 from .diagnosed import diagnose_node
 from .entry_effects import effect_findings
 from .incomplete import audit_incomplete
 from .kept_proxy import PROXY
 from .old_export import judge_export
 from .unmatched import Unmatched, find_unmatched
+from .unused import UNUSED_NOT_COMPARED
 from .window import Window
 
 CHANGES_UNKNOWN = Code("changes-unknown", WARNING,
@@ -140,7 +141,8 @@ def _without_left_out(comparisons: Sequence[Comparison], node: NodeState) -> tup
     for comparison, reason in zip(comparisons, reasons):
         if reason:
             text = f"Services are not checked, because node_kube_nat is false and {reason}"
-            result = RunResult(warnings=[LEFT_OUT.message(text)]) if kept else RunResult(not_compared=text)
+            lack = UNUSED_NOT_COMPARED.message(text) if reason == NO_PROXY else text
+            result = RunResult(warnings=[LEFT_OUT.message(text)]) if kept else RunResult(not_compared=lack)
             flushed = [finding._replace(fix=_RESTART.format(PROXY)) for finding in comparison.flush_findings(node)]
             audits.append(ModuleAudit(KUBE_NAT_CHAINS.name, result, flushed))
     return kept, audits

@@ -39,6 +39,7 @@ from .kept_proxy import has_proxy_pod, has_proxy_rules, keeps_proxy, runs_proxy
 from .moved_addresses import without_moved_addresses
 from .moved_pods import has_working_follower, with_moved_pods
 from .services import ServiceComparison
+from .unused import with_unused_marked
 from .window import States
 
 CALICO_NOT_PLANNED = Code(
@@ -53,6 +54,7 @@ CALICO_NOT_FOUND = Code("calico-not-found", WARNING,
 
 LEFT_OUT = Code("left-out", NOTE, "the audit has left out a part, so its ok does not cover it",
                 "To check that part, remove the reason that the message names", whole_node=True)
+NO_PROXY = "the node has no kube-proxy"
 
 
 class Compared(NamedTuple):
@@ -109,7 +111,7 @@ class Comparison(NamedTuple):
         # The comparison reports the error.
         with suppress(NetfilterError):
             if not keeps_proxy(self._context(node)):
-                return "the node has no kube-proxy"
+                return NO_PROXY
         missing = [] if self.objects is None else missing_kinds(self.objects, ("Service", "EndpointSlice"))
         return f"the input has no {missing[0]}s" if missing else ""
 
@@ -159,6 +161,7 @@ class Comparison(NamedTuple):
                 "node_calico_nat: true to manage them, or false to leave them out"))
             return Compared(RunResult())
         detection: Detection[Any] = with_checked_kinds(self.module, self.detect(context), context)
+        detection = with_unused_marked(self.module.name, detection, context)
         if isinstance(detection.params, CalicoOptions) and not detection.params.nftables:
             warnings += old_chains(self.params, node, self.objects or ())
         detection = below_kube_proxy(detection, context) if is_managed else without_unused_ipv6(detection, node)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
@@ -18,6 +18,9 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import CHANGES, SUSPICIOUS_INPUT
 from ..all_codes import audit_codes
 from .audit import Audit
+
+#: The value of ``fail_on`` for a node that uses rules which were not compared.
+INCOMPLETE = "incomplete"
 
 
 def without_ignored(audit: Audit, entries: Sequence[Any]) -> tuple[Audit, int]:
@@ -62,7 +65,7 @@ def audit_fails_on(fail_on: Collection[str], audit: Audit) -> set[str]:
     A list that only concerns plans must not make every audit pass. If a suspicious input let the audit check no node,
     that counts as failed.
     """
-    verdicts = {BROKEN, DIFFERS, FAILED} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
+    verdicts = {BROKEN, DIFFERS, FAILED, INCOMPLETE} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
     codes = [{finding.code for finding in verdict.findings} for verdict in audit.hosts.values()]
     if FAILED in verdicts and all(NOTHING_COMPARED.name in host for host in codes) and any(
             SUSPICIOUS_INPUT.name in host for host in codes):
@@ -70,11 +73,23 @@ def audit_fails_on(fail_on: Collection[str], audit: Audit) -> set[str]:
     return verdicts
 
 
+def failing_values(findings: Iterable[Finding], fail_on: Collection[str]) -> set[str]:
+    """Return the values of ``fail_on`` that apply to the findings of a host."""
+    values = set()
+    for finding in findings:
+        values.add(VERDICTS.get(finding.severity, ""))
+        if finding.code == NOTHING_COMPARED.name:
+            values.add(INCOMPLETE)
+    return values.intersection(fail_on)
+
+
 def failure_message(audit: Audit, fail_on: Collection[str]) -> str:
     """Return why the audit fails; empty if no host has a finding that gives one of these verdicts."""
     hosts = {verdict: compact_hosts(audit.hosts_with(severity)) for severity, verdict in VERDICTS.items()}
-    if not any(hosts[verdict] for verdict in fail_on):
+    failing = {host: failing_values(result.findings, fail_on) for host, result in audit.hosts.items()}
+    if not any(failing.values()):
         return ""
-    parts = {"Broken": hosts[BROKEN], "Not compared": hosts[NOT_COMPARED] if NOT_COMPARED in fail_on else "",
+    not_compared = compact_hosts(host for host, values in failing.items() if values & {NOT_COMPARED, INCOMPLETE})
+    parts = {"Broken": hosts[BROKEN], "Not compared": not_compared,
              "Drift on": hosts[DIFFERS] or "no node", "Could not be checked": hosts[FAILED] or "no node"}
     return ". ".join(f"{label}: {names}" for label, names in parts.items() if names)

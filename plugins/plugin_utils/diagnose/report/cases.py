@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator
 
 from ....module_utils.finding import FAILED, INFO, NOT_COMPARED, OK, VERDICTS
 from ...common.report.junit import ERROR, FAILURE, SKIPPED, Case, error_cases
+from .acceptance import failing_values
 from .audit import Audit, finding_line
 from .readiness import Readiness, entry_lines
 
@@ -21,7 +22,7 @@ def audit_cases(audit: Audit, fail_on: Collection[str], not_compared: Collection
                           key=lambda finding: [*VERDICTS, finding.severity].index(finding.severity))
         details = [*(f"{finding_line(finding)} [{finding.code}]" for finding in findings), *result.part_lines,
                    *dict.fromkeys(f"Fix: {finding.fix}" for finding in findings if finding.severity != INFO)]
-        failing = {VERDICTS.get(finding.severity) for finding in findings}.intersection(fail_on)
+        failing = failing_values(findings, fail_on)
         verdict = NOT_COMPARED if result.verdict == OK and (host in not_compared or result.parts) else result.verdict
         if failing:
             yield Case(host, ERROR if FAILED in failing else FAILURE, verdict, details)

@@ -79,21 +79,21 @@ def test_a_node_keeps_its_own_mode_while_kube_proxy_is_down(nft_node, tmp_path):
 
 @pytest.mark.slow
 def test_a_node_without_rules_fails_only_if_it_should_have_kube_proxy(nft_node, tmp_path):
-    assert audit(nft_node, BEFORE).keys() == {"not-compared"}
+    assert audit(nft_node, BEFORE).keys() == {"unused-not-compared"}
     assert {"flushed", "agent-gone"} <= audit(nft_node, [*BEFORE, PROXY_POD]).keys()
     write(nft_node, tmp_path, BEFORE)
     for table in ("nat", "filter"):
         nft_node.iptables("-t", table, "-F")
     assert "flushed" in audit(nft_node, BEFORE)
     nft_node.add_interface("cilium_host", [])
-    assert audit(nft_node, BEFORE).keys() == {"not-compared"}
+    assert audit(nft_node, BEFORE).keys() == {"unused-not-compared"}
 
 
 @pytest.mark.slow
 def test_rules_beside_another_proxy_are_left_over_if_the_node_has_no_pod_of_kube_proxy(nft_node, tmp_path):
     write(nft_node, tmp_path, BEFORE)
     nft_node.add_interface("cilium_host", [])
-    assert audit(nft_node, [*AFTER, pod({"k8s-app": "cilium"})]).keys() == {"not-compared"}
+    assert audit(nft_node, [*AFTER, pod({"k8s-app": "cilium"})]).keys() == {"unused-not-compared"}
     assert "stale" in audit(nft_node, [*AFTER, PROXY_POD])
 
 

@@ -98,7 +98,8 @@ def findings(folder):
     ("microk8s", ".tar.gz", "without the table mangle and raw"), ("calico node", ".tar", "without its Node object"),
     ("cluster-info", "", "has no output of iptables-save for this node")])
 def test_the_audit_says_what_a_bundle_lacks(bundle, tmp_path, tool, packing, text):
-    run = offline(tmp_path, bundle(tool, packing)).ok()
+    run = offline(tmp_path, bundle(tool, packing))
+    run = run.ok() if text == "1 node: 1 ok" else run.failed("Not compared: node1")
     assert text in run.flat, run.text
     assert not (tmp_path / ".nodenet/snapshots").exists()
 
@@ -109,8 +110,8 @@ def test_an_export_of_objects_without_rules_is_not_compared(tmp_path, packing):
     other = {"apiVersion": "operator.example.org/v1", "kind": "ServiceCA", "metadata": {"name": "cluster"}}
     run = offline(tmp_path, pack_files(tmp_path / "bundle", {
         "top/namespaces/default/objects.yaml": yaml.safe_dump({"kind": "List", "items": ITEMS}),
-        "top/cluster-scoped-resources/operator.example.org/cluster.yaml": yaml.safe_dump(other)}, packing)).ok()
-    assert "1 node: 1 not compared" in run.flat
+        "top/cluster-scoped-resources/operator.example.org/cluster.yaml": yaml.safe_dump(other)}, packing))
+    run.failed("1 node: 1 not compared")
     assert "has no output of iptables-save for this node" in run.flat
     assert "Did you mean" not in run.flat
 

@@ -113,6 +113,20 @@ def test_the_last_floating_ip_is_removed_if_pods_were_read(kube_node, sent):
     assert not audit(kube_node, floating_ip, sent(without("Pod"), "PodList"))["findings"]
 
 
+@pytest.mark.parametrize(("module", "kinds"), [(calico_masq, ["IPPool"]), (floating_ip, ["Pod"]),
+                                               (service_loop_block, ["IPPool", "BGPConfiguration"])])
+def test_an_audit_tells_whether_the_node_uses_what_it_cannot_compare(kube_node, sent, module, kinds):
+    lacking = sent([item for item in OBJECTS if item["kind"] not in kinds])
+
+    def unknown():
+        findings = audit(kube_node, module, lacking)["findings"]
+        return [finding["code"] for finding in findings if finding["severity"] == "unknown"]
+
+    assert unknown() == ["unused-not-compared"]
+    write(kube_node, module, **sent(OBJECTS))
+    assert unknown() == ["not-compared"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "kind"), [(kube_nat_chains, "Service"), (kube_nat_chains, "EndpointSlice"),
                                               (kube_nat_chains, "Node"), (calico_masq, "IPPool"),

@@ -9,6 +9,7 @@ from itertools import combinations
 from xml.etree import ElementTree
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.action.plan_report import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_table
@@ -33,8 +34,8 @@ from support.readers.markdown import MARKUP, markup_in
 from support.samples.reports import junit_outcomes, record
 
 ABOUT = {"created": "2026-01-02T03:04:05Z"}
-DEFAULT = ["broken", "differs", "failed"]
-ALL_LISTS = [list(names) for size in range(6) for names in combinations([*DEFAULT, "not compared", "changes"], size)]
+DEFAULT = ["broken", "differs", "failed", "incomplete"]
+ALL_LISTS = [list(names) for size in range(7) for names in combinations([*DEFAULT, "not compared", "changes"], size)]
 CODES = {"ok": ["no-endpoints"], "differs": ["missing"], "broken": ["blocked"], "both": ["missing", "blocked"],
          "cilium": ["other-proxy"], "lost": ["unreachable"]}
 
@@ -59,6 +60,16 @@ def test_each_node_of_an_audit_is_a_case():
     assert outcomes(audit_cases(audit_of(CODES), ["differs", "not compared"], ())) == {
         "ok": "passed", "differs": "failure", "broken": "skipped", "both": "failure", "cilium": "failure",
         "lost": "skipped"}
+
+
+def test_an_audit_fails_by_default_if_it_has_not_compared_rules_that_a_node_uses():
+    audit = audit_of({"used": ["not-compared"], "unused": ["unused-not-compared"], "cilium": ["other-proxy"]})
+    assert ARGUMENTS["fail_on"]["default"] == DEFAULT
+    for fail_on in (audit_fails_on(DEFAULT, audit), audit_fails_on(["changes"], audit)):
+        assert failure_message(audit, fail_on).startswith("Not compared: used. ")
+        assert outcomes(audit_cases(audit, fail_on, ())) == {"used": "failure", "unused": "skipped",
+                                                             "cilium": "skipped"}
+    assert not failure_message(audit, audit_fails_on(["broken", "differs", "failed"], audit))
 
 
 def test_a_node_that_was_not_compared_does_not_pass_by_an_ignored_finding():

@@ -1,0 +1,11 @@
+---
+breaking_changes:
+  - >-
+    Diagnosis (verify) - an audit fails if it could not compare rules that a node uses, for example because the export
+    has no EndpointSlices. The default of ``nodenet_fail_on`` has the new value ``incomplete`` for that. For the old
+    behaviour, set it to ``[broken, differs, failed]``. Rules that a node does not use have the new code
+    ``unused-not-compared``, so add it if ``nodenet_ignore`` has ``not-compared``.
+minor_changes:
+  - >-
+    General - ``.nodenet``, and each other directory that the collection creates for reports or snapshots, gets a
+    ``.gitignore``. So does a new scenario of ``molecule_init``, for its reports.
