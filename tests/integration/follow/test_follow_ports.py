@@ -79,6 +79,22 @@ def test_kube_proxy_gets_its_ports_while_it_runs(nft_agent: Agent, tmp_path: Pat
                 assert open_ports() == [19249]
 
 
+@pytest.mark.ci
+def test_the_ports_of_kube_proxy_are_open_only_while_the_follower_has_the_services(nft_agent: Agent) -> None:
+    def open_ports() -> list[int]:
+        return [port for port in (10256, 19249) if ask(nft_agent.node, port, "/healthz")[0]]
+
+    with followed_cluster(nft_agent, CLUSTER, **{**PORTS, "metrics_bind_address": "127.0.0.1:19249"}):
+        nft_agent.module(state="absent", remember=True)
+        with follower(nft_agent) as program:
+            program.wait_for_log("there is nothing to follow")
+            assert open_ports() == [19249]
+            apply_cluster(nft_agent, CLUSTER)
+            program.wait(lambda: open_ports() == [10256, 19249])
+            nft_agent.module(state="absent", remember=True)
+            program.wait(lambda: open_ports() == [19249])
+
+
 def test_only_the_given_conntrack_timeouts_are_set(nft_agent: Agent) -> None:
     def timeout(name: str) -> int:
         return int(nft_agent.node.exec("sysctl", "-n", f"net.netfilter.nf_conntrack_tcp_timeout_{name}"))

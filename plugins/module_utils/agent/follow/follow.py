@@ -97,12 +97,12 @@ class _Follower:
         self._schedule = Schedule(options.min_sync_period, options.sync_period, time.monotonic())
         self._updaters: dict[str, ModuleUpdater] = {}
         self._statistics = Statistics(self._store, 2 * options.sync_period, self._count_rules)
-        servers = HttpServers(log)
+        servers = self._servers = HttpServers(log)
         self._handover = PortHandover(servers, log, self._store.request_update, self._follows_services)
         self._handover.check()
         self._health_checks = HealthChecks(servers, lambda: self._statistics.healthy)
-        self._serve(servers, options.healthz_bind_address, self._statistics.health)
-        self._serve(servers, options.metrics_bind_address, self._statistics.metrics)
+        #: Whether the ports are those of a follower that has the Services. None until the configurations are read.
+        self._serves_as_proxy: bool | None = None
         self._stopped = threading.Event()
         #: The kinds that each module needs, and its error.
         self._kinds: dict[str, Sequence[str]] = {}
@@ -236,13 +236,25 @@ class _Follower:
         if status := read_runtime_file(FOLLOW_STATUS):
             write_runtime_file(FOLLOW_STATUS, {**status, "errors": {**self._errors, "": error}})
 
-    def _serve(self, servers: HttpServers, address: str, respond: Respond) -> None:
+    def _fit_ports(self, has_services: bool) -> None:
+        """Serve health and metrics. A load balancer takes an answer on kube-proxy's port for working Services."""
+        if has_services != self._serves_as_proxy:
+            self._serves_as_proxy = has_services
+            self._serve(self._options.healthz_bind_address, self._statistics.health)
+            self._serve(self._options.metrics_bind_address, self._statistics.metrics)
+
+    def _serve(self, address: str, respond: Respond) -> None:
+        if not address:
+            return
         try:
-            if address:
-                host, port = split_address(address)
-                servers.open(host, port, respond, address, is_proxy_port=port in PROXY_PORTS)
+            host, port = split_address(address)
         except ValueError as error:
             self._log(f"warning: {error}")
+            return
+        if port in PROXY_PORTS and not self._serves_as_proxy:
+            self._servers.close(host, port)
+        else:
+            self._servers.open(host, port, respond, address, is_proxy_port=port in PROXY_PORTS)
 
     def _set_sysctls(self) -> None:
         with suppress(NetfilterError):
@@ -288,6 +300,7 @@ class _Follower:
         for one in configurations:
             if one.module == KUBE_PROXY and one.params:
                 self._statistics.answer_as(str(one.params.get("mode")), str(one.params.get("layout")))
+        self._fit_ports(has_services=_followed_proxy(configurations) is not None)
 
     def _update(self, check: bool) -> None:
         """Update the modules whose input has changed; with ``check`` also those whose rules somebody has changed."""

@@ -71,7 +71,7 @@ class PortHandover:
     def _describe_start(self, proxy_runs: str) -> str:
         if self._follows_services():
             return f"warning: {proxy_runs}. It gets the ports for health checks and metrics"
-        return f"{proxy_runs}, and keeps the Services. It gets the ports for health checks and metrics"
+        return f"{proxy_runs}, and keeps the Services"
 
     def _describe_end(self) -> str:
         if self._follows_services():
