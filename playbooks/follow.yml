@@ -67,5 +67,5 @@
         follow_context: "{{ fleet_context }}"
         follow_state_dir: "{{ fleet_follow_dir }}"
         follow_conntrack_timeouts: "{{ fleet_timeouts }}"
-        # Check mode creates no token. An empty one would select the credentials of the kubeconfig.
+        # Check mode creates no token.
         follow_token: "{{ fleet_token or fleet_newest_secret.data.token | default('') | b64decode or 'unset' }}"

@@ -16,6 +16,7 @@
         name: metal.nodenet.follow
       vars:
         follow_kubeconfig: "{{ api_directory }}/kubeconfig"
+        follow_token: "{{ lookup('ansible.builtin.file', api_directory ~ '/token') }}"
         # Only the nodes reach the API server.
         follow_check_credentials: false
         # Much shorter than the removal of all rules, so that it fails if the program still runs.

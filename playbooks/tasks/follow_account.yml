@@ -9,7 +9,7 @@
     quiet: true
     fail_msg: The cluster is not read with a kubeconfig file. Set follow_kubeconfig to the path of one
 
-# An empty extra variable would hide the account's token, and nodes would get the credentials of the kubeconfig.
+# An empty extra variable would hide the account's token.
 - name: Check that follow_token is not empty
   ansible.builtin.assert:
     that: follow_token is not defined

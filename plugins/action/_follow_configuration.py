@@ -25,14 +25,17 @@ from ..plugin_utils.common.cluster.rights import write_rights
 from ..plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
 from ..plugin_utils.common.variables.settings import Variables
 
-#: File names on the node, by key of the filter api_access.
-_FILES = {"ca": "ca.crt", "token": "token", "certificate": "client.crt", "key": "client.key"}
+#: File names on the node, by their content.
+_FILES = {"ca": "ca.crt", "token": "token"}
 _ADDRESSES = ("healthz_bind_address", "metrics_bind_address")
 _SETTINGS = ("min_sync_period", "sync_period", "max_service_loss_percent", "loss_confirmation_period",
              "conntrack_timeouts", "conntrack", *_ADDRESSES)
 _SUBJECT = "role follow"
 #: In check mode, the playbook follow passes this in place of a token that it has not created.
 _FUTURE_TOKEN = "unset"
+_NO_TOKEN = (f"{_SUBJECT}: follow_token is not set, and nodes never get the credentials of your kubeconfig. Set it to "
+             "a token that can only read, or run the playbook metal.nodenet.follow, which creates one. Both replace "
+             "the credentials that a node has")
 
 display = Display()
 
@@ -47,7 +50,9 @@ class ActionModule(ActionBase):
         super().run(tmp, task_vars)
         arguments = validated_arguments(self, documented_arguments(DOCUMENTATION))
         options = json.loads(json.dumps(arguments))
-        access = api_access(options["kubeconfig"], options["context"], options["token"])
+        if not options["token"].strip():
+            raise AnsibleActionFail(_NO_TOKEN)
+        access = {**api_access(options["kubeconfig"], options["context"]), "token": options["token"]}
         content = configuration(options, access)
         _check(content)
         variables = Variables.of_task(self, task_vars)
@@ -55,7 +60,7 @@ class ActionModule(ActionBase):
             display.warning(IGNORED_BY_FOLLOW)
         is_future_token = self._task.check_mode and options["token"] == _FUTURE_TOKEN
         if options["check_credentials"] and not is_future_token:
-            _warn_about_rights(access, "follow_token" if options["token"] else options["kubeconfig"])
+            _warn_about_rights(access)
         return {"changed": False, "configuration": content, "files": _FILES}
 
 
@@ -64,7 +69,8 @@ def configuration(options: Mapping[str, Any], access: Mapping[str, str]) -> dict
     return FOLLOW_OPTIONS.stamp({
         "servers": [without_credentials(url) for url in options["servers"] or [access["server"]]],
         "server_name": access["server_name"], **{name: options[name] for name in _SETTINGS},
-        **{f"{key}_file": f"{options['directory']}/{name}" if access[key] else "" for key, name in _FILES.items()}})
+        **{f"{key}_file": f"{options['directory']}/{name}" for key, name in _FILES.items()},
+        "certificate_file": "", "key_file": ""})
 
 
 def _check(content: Mapping[str, Any]) -> None:
@@ -79,16 +85,16 @@ def _check(content: Mapping[str, Any]) -> None:
             raise AnsibleActionFail(f"{_SUBJECT}: {name}: {error}") from None
 
 
-def _warn_about_rights(access: Mapping[str, str], source: str) -> None:
+def _warn_about_rights(access: Mapping[str, str]) -> None:
     advice = "The playbook metal.nodenet.follow installs a token that can only read."
     try:
         rights = write_rights(access)
     except ApiError as error:
         if error.status == 401:
-            raise AnsibleActionFail(f"{_SUBJECT}: the API server refuses the credentials in {source}: {error}. The "
-                                    "node keeps those that it has") from None
-        display.warning(f"The rights of the credentials in {source} could not be checked: {error}. {advice}")
+            raise AnsibleActionFail(f"{_SUBJECT}: the API server refuses the credentials in follow_token: {error}. "
+                                    "The node keeps those that it has") from None
+        display.warning(f"The rights of the credentials in follow_token could not be checked: {error}. {advice}")
         return
     if rights:
-        display.warning(f"The credentials in {source} CAN WRITE TO THE CLUSTER, for example: {', '.join(rights[:3])}. "
-                        f"Every node gets them, so root on one node can do the same. {advice}")
+        display.warning("The credentials in follow_token CAN WRITE TO THE CLUSTER, for example: "
+                        f"{', '.join(rights[:3])}. Every node gets them, so root on one node can do the same. {advice}")

@@ -15,41 +15,27 @@ from ..module_utils.cluster.file import ClusterFileError
 from ..plugin_utils.common.cluster.kubeconfig import read_context
 
 
-def api_access(path: str, context: str = "", token: str = "") -> dict[str, str]:
-    """Return the server of a context in a kubeconfig, and the content of its certificates, key and token.
+def api_access(path: str, context: str = "") -> dict[str, str]:
+    """Return the server of a context in a kubeconfig, and its certificate authority. It has no credentials.
 
-    ``path``: can be a list as in ``KUBECONFIG``.
-    ``context``: by default the current one. ``token``: replaces all credentials of the context's user.
+    ``path``: can be a list as in ``KUBECONFIG``. ``context``: by default the current one.
     Raises ``AnsibleFilterError``, whose message never quotes the file.
     """
     try:
         selected = read_context(path, context)
-        user = {} if token else selected.user
         ca = selected.content("certificate-authority")
-        certificate, key = ("", "") if token else map(selected.content, ("client-certificate", "client-key"))
-        token = token or selected.token()
     except ClusterFileError as error:
         raise AnsibleFilterError(str(error)) from None
     file, cluster = selected.title, selected.cluster
-    if user.get("as"):
-        Display().warning(f"kubeconfig {file}: nodes do not impersonate ('as'), and get the rights of the user "
-                          f"{selected.user_name}. The playbook metal.nodenet.follow gives them their own account")
     if cluster.get("proxy-url"):
         Display().warning(f"kubeconfig {file}: nodes do not use proxy-url, and connect directly to the API server")
     if cluster.get("insecure-skip-tls-verify") or not str(cluster.get("server")).startswith("https://"):
         raise AnsibleFilterError(f"kubeconfig {file}: cluster {selected.cluster_name}: nodes always verify the server. "
                                  "Use a URL with https:// and set certificate-authority")
-    access = {
-        "server": without_credentials(str(cluster["server"])),
-        "server_name": str(cluster.get("tls-server-name") or ""),
-        "ca": ca, "certificate": certificate, "key": key, "token": token,
-    }
-    if not access["ca"]:
+    if not ca:
         raise AnsibleFilterError(f"kubeconfig {file}: cluster {selected.cluster_name} has no certificate-authority")
-    if not access["token"] and not (access["certificate"] and access["key"]):
-        raise AnsibleFilterError(f"kubeconfig {file}: user {selected.user_name} has neither a token nor a client "
-                                 "certificate. Nodes cannot run login programs: use a service account")
-    return access
+    return {"server": without_credentials(str(cluster["server"])),
+            "server_name": str(cluster.get("tls-server-name") or ""), "ca": ca}
 
 
 class FilterModule:

@@ -1,13 +1,13 @@
 ---
 DOCUMENTATION:
   name: _api_access
-  short_description: Read server and credentials from a kubeconfig
+  short_description: Read the server from a kubeconfig
   version_added: 0.1.0
   author:
     - the metal.nodenet authors
   description:
-    - Returns how to reach the Kubernetes API, with the content of all certificates, keys and tokens. The role
-      C(metal.nodenet.follow) gives them to nodes.
+    - Returns how to reach the Kubernetes API, with the content of its certificate authority. The role
+      C(metal.nodenet.follow) gives that to nodes.
   positional: _input
   options:
     _input:
@@ -18,10 +18,6 @@ DOCUMENTATION:
       description: Name of the context. By default, the current one.
       type: str
       default: ""
-    token:
-      description: A token that is returned instead of all credentials of the context's user.
-      type: str
-      default: ""
 
 EXAMPLES: |
   - name: Show which API server a kubeconfig names
@@ -30,5 +26,5 @@ EXAMPLES: |
 
 RETURN:
   _value:
-    description: The keys C(server), C(server_name), C(ca), C(certificate), C(key) and C(token). Empty if it is not set.
+    description: The keys C(server), C(server_name) and C(ca). Empty if it is not set.
     type: dict

@@ -98,7 +98,7 @@ configuration:
   returned: success
   type: dict
 files:
-  description: Names of the files in O(directory), by the keys of the filter P(metal.nodenet._api_access#filter).
+  description: Names of the files in O(directory), with the keys C(ca) and C(token).
   returned: success
   type: dict
 """

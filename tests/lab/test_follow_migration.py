@@ -109,7 +109,7 @@ def _check_credentials(lab: Lab, output: str) -> None:
     token = base64.b64decode(encoded).decode()
     assert not [text for text in (encoded, token, "PRIVATE KEY", "CAN WRITE", "not be checked") if text in output]
     for node in lab.nodes.values():
-        assert node.exec("cat", *(f"{_FOLDER}/{name}" for name in ("token", "client.crt", "client.key"))) == token
+        assert node.exec("cat", f"{_FOLDER}/token") == token
         assert node.exec("find", _FOLDER, "-perm", "/077") == ""
     assert lab.ctl.run("kubectl", "auth", "can-i", "list", "pods",
                        "--as=system:serviceaccount:kube-system:nodenet-follow").stdout == "no\n"
@@ -179,13 +179,12 @@ def test_credentials_that_can_write_get_a_warning(lab: Lab) -> None:
     lab.kubectl("create", "rolebinding", "writer", "--role=writer", "--serviceaccount=default:default")
     token = lab.kubectl("create", "token", "default").strip()
     lab.ctl.write("host_vars/node2.yml", f"follow_token: {token}")
-    lab.ctl.write("check.yml", "- {hosts: 'node1,node2', gather_facts: false,\n"
+    lab.ctl.write("check.yml", "- {hosts: node2, gather_facts: false,\n"
                                "   tasks: [include_role: {name: metal.nodenet.follow, tasks_from: check}]}")
     try:
         run = lab.playbook("check.yml", "--check", "-vvv").ok()
     finally:
         lab.exec("ctl", "rm", "host_vars/node2.yml")
-    assert ".kube/config CAN WRITE TO THE CLUSTER, for example: create nodes" in run.flat
     assert "follow_token CAN WRITE TO THE CLUSTER, for example: delete configmaps" in run.flat
     assert token not in run.text
 

@@ -21,7 +21,7 @@ import threading
 from contextlib import contextmanager
 from pathlib import Path
 
-from support.fakes.cluster_api import HOST, PORT, ClusterApi, create_certificates, serve
+from support.fakes.cluster_api import HOST, PORT, TOKEN, ClusterApi, create_certificates, serve
 from support.harness.agent import Agent
 from support.harness.commits import export_collection
 from support.harness.fleet import Fleet, cluster
@@ -158,7 +158,8 @@ def record_following(folder, environment):
         tasks = [{"ansible.builtin.import_role": {"name": "metal.nodenet.node"}},
                  {"ansible.builtin.import_role": {"name": "metal.nodenet.follow"}}]
         run(str(fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": tasks}])),
-            node_cluster="cluster-1.json", follow_kubeconfig=kubeconfig, follow_check_credentials=False,
+            node_cluster="cluster-1.json", follow_kubeconfig=kubeconfig, follow_token=TOKEN,
+            follow_check_credentials=False,
             follow_service_manager="none", follow_state_dir=str(agent.folder), **FOLLOW_VARIABLES)
         api.replace(objects(2)["items"])
         agent.sent = (agent.folder / "agent/nodenet.pyz").resolve()

@@ -18,8 +18,8 @@ argument_specs:
         default: present
       follow_kubeconfig:
         description:
-          - Path of a kubeconfig on the controller. Without O(follow_token), every node gets its token or its client
-            certificate and key. By default, the environment variable E(KUBECONFIG), or C(~/.kube/config).
+          - Path of a kubeconfig on the controller. Nodes get its server and its certificate authority, but never its
+            credentials. By default, the environment variable E(KUBECONFIG), or C(~/.kube/config).
         type: path
       follow_context:
         description:
@@ -28,7 +28,7 @@ argument_specs:
         default: ""
       follow_token:
         description:
-          - The token that nodes get instead of the credentials in the kubeconfig. The playbook C(metal.nodenet.follow)
+          - The token that nodes get. The role needs it to install the service. The playbook C(metal.nodenet.follow)
             sets it to that of a service account that can only read.
         type: str
         default: ""

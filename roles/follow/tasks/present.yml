@@ -26,8 +26,8 @@
     group: root
     mode: "0700"
 
-# The program reads these files again, so it need not be restarted. Credentials that are no longer used are emptied.
-- name: Copy certificates and credentials
+# The program reads these files again, so it need not be restarted.
+- name: Copy the certificate authority and the token
   ansible.builtin.copy:
     content: "{{ follow_access[item.key] }}"
     dest: "{{ follow_directory }}/{{ item.value }}"
@@ -39,7 +39,8 @@
     label: "{{ item.value }}"
   no_log: true
   vars:
-    follow_access: "{{ follow_kubeconfig | metal.nodenet._api_access(follow_context, follow_token) }}"
+    follow_access: >-
+      {{ follow_kubeconfig | metal.nodenet._api_access(follow_context) | combine({'token': follow_token}) }}
 
 - name: Write the configuration
   ansible.builtin.copy:
@@ -49,6 +50,13 @@
     group: root
     mode: "0600"
   register: follow_configuration
+
+# Releases up to 0.13 have copied them from the operator's kubeconfig.
+- name: Remove the client certificate and its key
+  ansible.builtin.file:
+    path: "{{ follow_directory }}/{{ item }}"
+    state: absent
+  loop: [client.crt, client.key]
 
 - name: Run the program with systemd
   ansible.builtin.include_tasks: systemd.yml

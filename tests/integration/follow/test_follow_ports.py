@@ -85,13 +85,13 @@ def test_the_ports_of_kube_proxy_are_open_only_while_the_follower_has_the_servic
         return [port for port in (10256, 19249) if ask(nft_agent.node, port, "/healthz")[0]]
 
     with followed_cluster(nft_agent, CLUSTER, **{**PORTS, "metrics_bind_address": "127.0.0.1:19249"}):
-        nft_agent.module(state="absent", remember=True)
+        nft_agent.node.module(state="absent", **nft_agent.options)
         with follower(nft_agent) as program:
             program.wait_for_log("there is nothing to follow")
             assert open_ports() == [19249]
             apply_cluster(nft_agent, CLUSTER)
             program.wait(lambda: open_ports() == [10256, 19249])
-            nft_agent.module(state="absent", remember=True)
+            nft_agent.node.module(state="absent", **nft_agent.options)
             program.wait(lambda: open_ports() == [19249])
 
 

@@ -26,6 +26,7 @@ IGNORES_SELECT = "nodenet_select has no effect on the service of the role follow
 
 def run_role(agent: Agent, folder: Path, verbosity: str = "-vvv", **variables: Any) -> PlaybookRun:
     """Run the role. Its controller is outside of the node's namespace, so it does not ask the API."""
+    variables = {"follow_token": TOKEN, **variables}
     return run_plays(folder, [{"hosts": "nodes", "roles": ["metal.nodenet.follow"]}], {"node1": agent.node}, verbosity,
                      "--diff", follow_kubeconfig=str(folder / "pki/kubeconfig"), follow_check_credentials=False,
                      follow_state_dir=str(agent.folder), follow_unit_dir=str(folder),
@@ -46,6 +47,7 @@ def test_without_systemd_the_suggested_command_works(nft_agent: Agent, tmp_path:
 
 
 @pytest.mark.parametrize(("variables", "message"), [
+    pytest.param({"follow_token": ""}, "role follow: follow_token is not set", marks=pytest.mark.ci),
     ({"follow_conntrack_timeouts": {"udp": "1h"}}, "role follow: conntrack_timeouts.udp: '1h' is not a number"),
     ({"follow_healthz_bind_address": "0.0.0.0"}, "role follow: healthz_bind_address: '0.0.0.0' is not an address"),
     ({"follow_servers": ["http://me:hidden@192.0.2.1"]}, "role follow: servers: 'http://192.0.2.1' is not a URL"),
@@ -57,6 +59,18 @@ def test_invalid_options_are_refused_first(nft_agent: Agent, tmp_path: Path, var
     run = run_role(nft_agent, tmp_path, "-vv", **variables).failed(message)
     assert "hidden" not in run.text
     assert not nft_agent.folder.exists()
+
+
+def test_a_token_replaces_the_credentials_that_a_node_has(nft_agent: Agent, tmp_path: Path) -> None:
+    create_certificates(tmp_path / "pki")
+    folder = nft_agent.folder / "follow"
+    nft_agent.folder.mkdir(mode=0o700)
+    folder.mkdir(mode=0o700)
+    for name in ("token", "client.crt", "client.key"):
+        (folder / name).write_text("of the operator")
+    run_role(nft_agent, tmp_path, "-v", follow_service_manager="none", follow_token="reader").ok()
+    assert sorted(path.name for path in folder.iterdir()) == ["ca.crt", "configuration.json", "token"]
+    assert (folder / "token").read_text() == "reader"
 
 
 def test_the_role_warns_about_nodenet_select(nft_agent: Agent, tmp_path: Path) -> None:

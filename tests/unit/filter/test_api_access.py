@@ -26,17 +26,13 @@ def _write(folder: Path, cluster: dict[str, Any] | None = None, user: dict[str, 
     return str(path)
 
 
-def test_embedded_data_and_files(tmp_path: Path) -> None:
-    (tmp_path / "client.crt").write_text("CERT")
-    (tmp_path / "client.key").write_text("KEY")
-    found = api_access(_write(tmp_path, user={"client-certificate": "client.crt", "client-key": "client.key"}))
-    assert found == {"server": "https://192.0.2.1:6443", "server_name": "", "ca": "CA", "certificate": "CERT",
-                     "key": "KEY", "token": ""}
-    assert api_access(_write(tmp_path))["token"] == "secret"
+@pytest.mark.parametrize("user", [{"token": "admin"}, {"exec": {"command": "aws"}}, {"tokenFile": "absent"},
+                                  {"client-certificate-data": "Q0VSVA==", "client-key-data": "S0VZ"}])
+def test_nothing_of_the_user_is_returned(tmp_path: Path, user: dict[str, Any]) -> None:
+    assert api_access(_write(tmp_path, user=user)) == {"server": CLUSTER["server"], "server_name": "", "ca": "CA"}
 
 
 @pytest.mark.parametrize(("changes", "message"), [
-    ({"user": {"exec": {"command": "aws"}}}, "user b has neither a token nor a client certificate"),
     ({"cluster": {"insecure-skip-tls-verify": True}}, "always verify the server"),
     ({"cluster": {"server": "http://192.0.2.1"}}, "Use a URL with https://"),
     ({"cluster": {"certificate-authority-data": ""}}, "has no certificate-authority"),
@@ -53,14 +49,7 @@ def test_missing_files_and_contexts_are_named(tmp_path: Path) -> None:
         api_access(_write(tmp_path), "other")
 
 
-@pytest.mark.parametrize("user", [{"exec": {"command": "aws"}}, {"client-key-data": "S0VZ", "token": "admin"}])
-def test_a_token_replaces_all_credentials(tmp_path: Path, user: dict[str, Any]) -> None:
-    found = api_access(_write(tmp_path, user=user), token="reader")
-    assert (found["token"], found["certificate"], found["key"]) == ("reader", "", "")
-
-
-@pytest.mark.parametrize("line", ['token: "hidden', "token: !!int hidden", "client-key: hidden",
-                                  "client-key-data: hidden", "tokenFile: hidden", r'token: "hidden\nhidden"'])
+@pytest.mark.parametrize("line", ['token: "hidden', "token: !!int hidden"])
 def test_messages_have_no_credentials(tmp_path: Path, line: str) -> None:
     path = Path(_write(tmp_path))
     path.write_text(path.read_text().replace("token: secret", line))
@@ -69,7 +58,8 @@ def test_messages_have_no_credentials(tmp_path: Path, line: str) -> None:
     assert "hidden" not in f"{caught.value} {caught.value.__context__}"
 
 
-def test_several_files_and_a_token_file(tmp_path):
-    (tmp_path / "token").write_text("secret\n")
+def test_several_files_and_a_file_of_the_authority(tmp_path):
+    (tmp_path / "ca.crt").write_text("FILE")
     (tmp_path / "later").write_text("current-context: other")
-    assert api_access(f"{_write(tmp_path, user={'tokenFile': 'token'})}:{tmp_path}/later")["token"] == "secret"
+    path = _write(tmp_path, cluster={"certificate-authority-data": "", "certificate-authority": "ca.crt"})
+    assert api_access(f"{path}:{tmp_path}/later")["ca"] == "FILE"

@@ -30,10 +30,13 @@ _SAMPLES = (("create", "pods"), ("patch", "services"), ("create", "nodes"))
 
 
 def write_rights(access: Mapping[str, str]) -> list[str]:
-    """Return rights such as ``patch services``. ``access``: a result of the filter api_access. Raises ``ApiError``."""
-    # Python reads a key only from a file. Only this user can open the directory.
+    """Return rights such as ``patch services``. Raises ``ApiError``.
+
+    ``access``: a result of the filter api_access, with ``token``.
+    """
+    # The client reads these from files. Only this user can open the directory.
     with tempfile.TemporaryDirectory(prefix="nodenet-") as folder:
-        files = {name: Path(folder, name) for name in ("ca", "token", "certificate", "key") if access[name]}
+        files = {name: Path(folder, name) for name in ("ca", "token")}
         for name, path in files.items():
             path.write_text(access[name], encoding="utf-8")
         paths = {f"{name}_file": str(path) for name, path in files.items()}
