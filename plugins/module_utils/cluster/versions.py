@@ -75,7 +75,7 @@ def versions_of(items: Iterable[Any]) -> Versions:
         if identity and (version := _version_of(item)):
             _api, kind, namespace, name = identity
             by_kind.setdefault(kind, {})[f"{namespace}/{name}".lstrip("/")] = version
-    return {kind: KindVersions(_digest(sorted(version.content for version in objects.values())),
+    return {kind: KindVersions(digest(sorted(version.content for version in objects.values())),
                                dict(sorted(objects.items(), key=lambda pair: (-pair[1].resource_version, pair[0]))))
             for kind, objects in sorted(by_kind.items())}
 
@@ -91,8 +91,8 @@ def _version_of(item: dict[str, Any]) -> ObjectVersion | None:
         fields["status"] = mapping_in(fields, "status").get("addresses")
     created = str(meta.get("creationTimestamp"))
     try:
-        return ObjectVersion(_digest(meta.get("uid")), resource_version, generation,
-                             created if _is_time(created) else "", _digest(fields))
+        return ObjectVersion(digest(meta.get("uid")), resource_version, generation,
+                             created if _is_time(created) else "", digest(fields))
     except (TypeError, ValueError, RecursionError):
         # The code that reads the object reports a value that JSON does not support.
         return None
@@ -102,7 +102,8 @@ def _number(value: object) -> int:
     return int(str(value)) if _is_number(str(value)) else 0
 
 
-def _digest(value: object) -> str:
+def digest(value: object) -> str:
+    """Return a short hash of a value of JSON."""
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:12]
 
 
@@ -137,9 +138,9 @@ def older_objects(module: str, export: Versions, stamp: Versions) -> dict[str, s
         if kind == "EndpointSlice":
             names += _deleted_slices(export, stamp)
         for name in names:
-            older[f"{kind} {name}"] = _digest([last.content, given.objects[name].content])
+            older[f"{kind} {name}"] = digest([last.content, given.objects[name].content])
         if not names and _is_earlier_export(export, stamp):
-            older[f"the list of {kind}s"] = _digest([last.content, given.content])
+            older[f"the list of {kind}s"] = digest([last.content, given.content])
     return older
 
 
@@ -178,6 +179,6 @@ def _deleted_slices(export: Versions, stamp: Versions) -> list[str]:
 
 
 def older_warning(titles: Iterable[str]) -> str:
-    """Return the warning about a result of :func:`older_objects`."""
+    """Return what to tell users about a result of :func:`older_objects`."""
     return (f"these objects are older than those of the node's last run: {first_names(sorted(titles))}. "
             "Export the cluster again, unless you want to go back or etcd was restored")

@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
@@ -22,6 +21,7 @@ from ..netfilter.model import IPV4, IPV6
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.state import NodeState
 from ..reconcile.all_rules import read_all_rules
+from ..reconcile.node_harm import BRIDGE, NodeHarm
 from ..trace.evaluate.connection import place_of
 from ..trace.evaluate.path import End, trace
 from ..trace.model.packets import NEW, Packets
@@ -36,17 +36,9 @@ _SOME_NETWORK = {IPV4: "198.18.0.1/24", IPV6: "2001:db8::1/64"}
 _LINK_LOCAL = network_ranges("fe80::/10")
 
 
-class CutBridge(NamedTuple):
-    """What happens to the connections between the ports of a bridge."""
-
-    reason: str
-    #: False if the rules cannot be evaluated.
-    is_certain: bool = True
-
-
-def cut_bridges(node: NodeState, switched_values: Sequence[str]) -> dict[str, CutBridge]:
-    """Return them by name. ``switched_values``: the values of the sysctls that the run replaces; empty if missing."""
-    network, found = node.read(NETWORK), dict[str, CutBridge]()
+def cut_bridges(node: NodeState, switched_values: Sequence[str]) -> list[NodeHarm]:
+    """Return their harms. ``switched_values``: the values of the sysctls that the run replaces; empty if missing."""
+    network, found = node.read(NETWORK), dict[str, NodeHarm]()
     ports = Counter(link.master for link in network.links.values() if not link.is_down)
     for family, sysctl in _SYSCTLS.items():
         if network.sysctls.get(sysctl) not in switched_values or family not in node.families():
@@ -55,21 +47,21 @@ def cut_bridges(node: NodeState, switched_values: Sequence[str]) -> dict[str, Cu
             is_new = link.kind == "bridge" and ports[name] > 1 and family not in link.calls_netfilter
             if is_new and name not in found and (cut := _cut(node, network, name, family)):
                 found[name] = cut._replace(reason=f"this run switches on {sysctl}, {cut.reason}")
-    return found
+    return list(found.values())
 
 
-def _cut(node: NodeState, network: Network, name: str, family: str) -> CutBridge | None:
+def _cut(node: NodeState, network: Network, name: str, family: str) -> NodeHarm | None:
     try:
         stops = _stops(node, network, name, family)
     except NetfilterError as error:
-        return CutBridge(f"and its effect on the bridge is unknown: {one_line(error)}", is_certain=False)
+        return NodeHarm(BRIDGE, name, f"and its effect on the bridge is unknown: {one_line(error)}", is_certain=False)
     if not stops:
         return None
     verdict, branch = min(stops, key=lambda end: end.verdict == UNKNOWN)
     place = place_of(next(step for step in reversed(branch.all_steps()) if not step.mismatch))
     if verdict == UNKNOWN:
-        return CutBridge(f"and {place} may then stop connections within the bridge", is_certain=False)
-    return CutBridge(f"and {place} then stops connections within the bridge. Accept them in FORWARD first")
+        return NodeHarm(BRIDGE, name, f"and {place} may then stop connections within the bridge", is_certain=False)
+    return NodeHarm(BRIDGE, name, f"and {place} then stops connections within the bridge. Accept them in FORWARD first")
 
 
 def _stops(node: NodeState, network: Network, name: str, family: str) -> list[End]:

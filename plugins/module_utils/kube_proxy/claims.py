@@ -43,7 +43,7 @@ class _ClaimIndex:
 def _claims_of(port: ServicePort) -> Iterator[tuple[int, int | None, Claim]]:
     service = f"{port.key.namespace}/{port.key.service}"
     for address in (port.cluster_ip, *port.external_ips, *port.load_balancer_vips):
-        yield port.port, network_ranges(address)[0], Claim(service)
+        yield port.port, network_ranges(address)[0], Claim(service, is_external=address in port.external_ips)
     if not port.node_port:
         return
     yield port.node_port, None, Claim(service)

@@ -28,13 +28,19 @@ _PORTS = re.compile(r"(! )?--dports? ([\d:,]+)")
 _Chains = Mapping[str, Sequence[str]]
 
 
-class _ClientBlock(NamedTuple):
+class BypassWarning(str):
+    """A warning of this file. A verdict replaces it if the run begins the bypass."""
+
+
+class ClientBlock(NamedTuple):
     """A DROP or REJECT for certain clients."""
 
     chain: str
     rule: str
     #: The rules that lead to it from a built-in chain, and the rule itself, without comments.
     path: tuple[str, ...]
+    #: False if only an interface selects the clients, or if it ends the list of what they may reach.
+    is_by_address: bool
 
     def covers(self, port_rule: str) -> bool:
         """Return whether it applies to the protocol and port of one of our rules."""
@@ -64,18 +70,25 @@ def bypass_warnings(current: Tables, desired: DesiredState) -> Iterator[str]:
         yield _warning(desired.family, blocks, "connections to node ports are forwarded to pods, and bypass INPUT")
 
 
+def address_blocks(chains: _Chains) -> Iterator[ClientBlock]:
+    """Yield the rules of a table filter that stop clients for their address."""
+    return (block for chain in ("FORWARD", "INPUT") for block in _blocks(chains, chain, (), set())
+            if block.is_by_address)
+
+
 def _desired_rules(desired: DesiredState, table: str, chain: str) -> Sequence[str]:
     chains = desired.tables[table].chains if table in desired.tables else {}
     return chains[chain].rules if chain in chains else ()
 
 
-def _warning(family: str, blocks: Sequence[_ClientBlock], reason: str) -> str:
+def _warning(family: str, blocks: Sequence[ClientBlock], reason: str) -> str:
     more = f" (and {len(blocks) - 1} more)" if len(blocks) > 1 else ""
-    return (f"{family} filter: chain {blocks[0].chain}: the rule {short_repr(blocks[0].rule)}{more} blocks certain "
-            f"clients, but {reason}. To keep them out, drop them in chain PREROUTING of table raw")
+    return BypassWarning(
+        f"{family} filter: chain {blocks[0].chain}: the rule {short_repr(blocks[0].rule)}{more} blocks certain "
+        f"clients, but {reason}. To keep them out, drop them in chain PREROUTING of table raw")
 
 
-def _when(rules: Sequence[str], target: str, blocks: Sequence[_ClientBlock]) -> str:
+def _when(rules: Sequence[str], target: str, blocks: Sequence[ClientBlock]) -> str:
     """Return from when on our jump to ``target`` stands above a block. ``rules``: those of the built-in chain."""
     position = next((index for index, rule in enumerate(rules) if target_of(rule) == target), 0)
     above = set(map(without_comment, rules[:position]))
@@ -84,7 +97,7 @@ def _when(rules: Sequence[str], target: str, blocks: Sequence[_ClientBlock]) -> 
     return "now and after each reboot or reload of the firewall"
 
 
-def _blocks(chains: _Chains, chain: str, path: tuple[str, ...], seen: set[object]) -> Iterator[_ClientBlock]:
+def _blocks(chains: _Chains, chain: str, path: tuple[str, ...], seen: set[object]) -> Iterator[ClientBlock]:
     """Yield the blocks in a chain, and in the user's chains that it leads to."""
     conditions = " ".join(path)
     is_selected = bool(_CLIENTS.search(conditions))
@@ -94,16 +107,20 @@ def _blocks(chains: _Chains, chain: str, path: tuple[str, ...], seen: set[object
     seen.add(visit)
     #: The other conditions of rules that let certain clients pass. A later DROP with these blocks all other clients.
     exceptions = set()
+    has_accepted = False
     for rule in filter(_sees_new_connections, chains.get(chain, ())):
         text, target = without_comment(rule), target_of(rule)
         others, client_matches = _CLIENTS.subn("", text.partition("-j ")[0])
         if target in ("DROP", "REJECT"):
-            if is_selected or client_matches or _INTERFACE.search(others) or others in exceptions:
-                yield _ClientBlock(chain, rule, (*path, text))
+            names_clients = bool(client_matches) or others in exceptions
+            if is_selected or names_clients or _INTERFACE.search(others):
+                is_last_rule = has_accepted and not others
+                yield ClientBlock(chain, rule, (*path, text), names_clients or (is_selected and not is_last_rule))
         elif target in chains and not is_chain_of_program(target):
             yield from _blocks(chains, target, (*path, text), seen)
         elif client_matches and _is_exception(target, others):
             exceptions.add(others)
+        has_accepted |= target == "ACCEPT"
 
 
 def _is_exception(target: str, other_conditions: str) -> bool:

@@ -125,7 +125,8 @@ class SharedFrontends:
         if not service:
             return contains(self._floating_ips, address)
         if rules.addresses.claims:
-            return Claim(service) in _claims_at(rules, packets, address)
+            return any(claim.service == service and not claim.is_proxied
+                       for claim in _claims_at(rules, packets, address))
         # Without objects, the rules of Services either stay as they are, or are all removed.
         return any(service in rule for model in rules.after.models.values()
                    for texts in model.expanded().values() for rule in texts)

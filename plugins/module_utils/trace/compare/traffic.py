@@ -34,6 +34,8 @@ class Claim(NamedTuple):
     service: str
     #: Whether it gets no rules, because a load balancer passes the connections on to a node port.
     is_proxied: bool = False
+    #: Whether the address is from ``spec.externalIPs``, which nothing has allocated.
+    is_external: bool = False
 
 
 #: Returns the claims to a family, protocol, port and address. None in place of the address stands for a node port.

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
+from ....module_utils.reconcile.node_harm import NodeHarm
 from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
@@ -110,8 +111,8 @@ class HostEvidence(NamedTuple):
     is_retired: bool = False
     #: See ``ModuleResult.lockouts``.
     lockouts: Mapping[str, str] = {}
-    #: See ``ModuleResult.cut_bridges``.
-    cut_bridges: Mapping[str, Sequence[Any]] = {}
+    #: Those of its modules and its sysctls.
+    harms: Sequence[NodeHarm] = ()
     #: A real run writes the hosts with a lower number before it reads this one.
     turn: int = 0
     #: What its pools, floating IPs and blocked ranges do to packets; empty if it has not traced them.
@@ -134,7 +135,7 @@ class HostEvidence(NamedTuple):
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
         return cls(gate, traffic, list(_gaps(modules, joint, traffic)), joint.outlook, bool(joint.error), shown,
                    node_port_options, joint.paths, is_retired(modules), _lockouts(modules),
-                   {name: cut for module in modules for name, cut in module.cut_bridges.items()},
+                   [harm for module in modules for harm in module.harms],
                    effects=joint.effects, mappings=_mappings(modules, joint))
 
 

@@ -28,6 +28,7 @@ from functools import cache, cached_property
 from typing import NamedTuple
 
 from ....module_utils.expectations.results import NodePaths
+from ....module_utils.reconcile.node_harm import NodeHarm
 from ....module_utils.reconcile.result import UNKNOWN_LOCKOUT
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
@@ -40,6 +41,7 @@ from .evidence import HostEvidence
 from .expected.grades import Grade
 from .expected.outcomes import ExpectationResult, judge_expectations
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
+from .node_harms import CAUSE_OF_KIND
 from .remarks import Remark, RemarkLevel, Remarks
 
 #: The subject in the one exact name for all losses of nodes whose rules are removed.
@@ -82,8 +84,8 @@ class Harm(NamedTuple):
     is_shown: bool = True
     #: The result for an expectation that the run breaks.
     broken: ExpectationResult | None = None
-    #: Whether the subject is a bridge that a sysctl of the run cuts off.
-    is_of_bridge: bool = False
+    #: What one node has found besides its lost connections, such as a bridge that a sysctl cuts off.
+    of_node: NodeHarm | None = None
     #: The finding for an entry that loses its effect, without its host.
     lost_effect: MissingEffect | None = None
     #: It decides under the default gate, which only reports a harm without one.
@@ -120,6 +122,8 @@ class Harm(NamedTuple):
             return {group for change in self.connections for group in lost_groups(change, evidence.node_port_options)}
         if not self.refused_by:
             return {LostGroup(self.reason)}
+        if self.of_node and self.of_node.identity:
+            return {LostGroup(self.of_node.identity)}
         if self.lost_effect:
             return {LostGroup(f"{self.lost_effect.effect.title} {self.lost_effect.cause.value}")}
         # The reason names hosts and pods, which differ with each batch.
@@ -236,8 +240,8 @@ def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
     yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
     for subject, reason in evidence.lockouts.items():
         yield Harm(Risk.UNKNOWN if subject == UNKNOWN_LOCKOUT else Risk.LOSS, subject, (), reason)
-    for bridge, (reason, is_certain) in evidence.cut_bridges.items():
-        yield Harm(Risk.LOSS if is_certain else Risk.UNKNOWN, bridge, reason=reason, is_of_bridge=True)
+    yield from (Harm(Risk.LOSS if harm.is_certain else Risk.UNKNOWN, harm.subject, reason=harm.reason, of_node=harm,
+                     cause=CAUSE_OF_KIND[harm.kind]) for harm in evidence.harms)
     # A gap can hide any effect of any subject.
     yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):
@@ -263,7 +267,7 @@ def _of_floating_ip(floating: FleetFloatingIP) -> Iterator[Harm]:
         yield Harm(Risk.LOSS if obstacle.is_certain else Risk.UNKNOWN, floating.address, reason=obstacle.text,
                    hosts=(*floating.left, *floating.joined, *floating.with_other_pod))
     if nodes := floating.displaced_nodes:
-        yield Harm(Risk.LOSS, floating.address, hosts=tuple(floating.joined),
+        yield Harm(Risk.LOSS, floating.address, hosts=tuple(floating.joined), cause=Cause.CLAIM,
                    reason=f"connections to {compact_hosts(nodes)} at this address get to its pod instead")
     for host in floating.losing_pod:
         yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,))

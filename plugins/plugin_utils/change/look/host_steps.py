@@ -147,4 +147,4 @@ def _step_result(step: str, request: RuleRequest, answer: Mapping[str, Any]) -> 
             values["kube_proxy_mode"] = str(answer["kube_proxy_mode"])
         if step in answer["remembering"]:
             values["remember"] = True
-    return StepResult(request.arguments, alike_on_all_nodes(request.explained(result)))
+    return StepResult(request.arguments, alike_on_all_nodes(request.explained(result, has_verdict=True)))

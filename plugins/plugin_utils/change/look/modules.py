@@ -14,8 +14,8 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import WRONG_CLUSTER
 from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
 from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.result import CAUSES, edits_in
-from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.report.results import OUTLOOK, error_of
 from ...common.variables.settings import KUBE_PROXY, Options
 from ..journal.written import note_addresses
@@ -53,6 +53,11 @@ class NodeModules:
     def results(self) -> dict[str, dict[str, Any]]:
         """Return the result of each module in the last look."""
         return {name: self.record.results[name].result for name in self.settings.modules}
+
+    def sysctl_harms(self) -> list[NodeHarm]:
+        """Return the harms of the other steps in the last look."""
+        return [harm for step, known in self.record.results.items() if step not in MODULE_ORDER
+                for harm in harms_in(known.result)]
 
     def look(self, is_check: bool) -> None:
         """Put the result of each step into the record, and write nothing. Raises ``AnsibleError``.
@@ -103,11 +108,8 @@ class NodeModules:
         return {**result, "warnings": [*(result.get("warnings") or ()), *warnings]} if warnings else result
 
     def _outlook_request(self, sent: _Results) -> dict[str, Any]:
-        prepare = self.settings.steps.get(BEFORE_RULES)
-        bridge_calls = {name: prepare.values[name] for name in ("br_netfilter", "bridge_nf_call")} if prepare else {}
         return {"compares_all": self.settings.has_gate, "expectations": self.expectation_request(sent),
-                "bridge_calls": bridge_calls, "effects": self._effects_request(sent),
-                "is_pinned": bool(self.settings.window.plan_name)}
+                "effects": self._effects_request(sent), "is_pinned": bool(self.settings.window.plan_name)}
 
     def _effects_request(self, modules: Iterable[str]) -> dict[str, Any] | None:
         """Return what the node needs to trace the effects of entries; None without a module of Calico."""

@@ -50,7 +50,7 @@ class NodePlan(NamedTuple):
         if results:
             changes = HostChanges.of_modules(modules.host, results, plain(recordable(self.outlook or {})))
         return changes._replace(shown=settings.window.shown_losses(modules.host), system=record.system_changes,
-                                sets_sysctls=record.sets_sysctls,
+                                sets_sysctls=record.sets_sysctls, harms=modules.sysctl_harms(), gate=settings.gate,
                                 sent=plain({name: modules.sent[name] for name in settings.modules}))
 
 

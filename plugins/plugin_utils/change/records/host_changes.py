@@ -8,9 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.reconcile.node_harm import NodeHarm
 from ....module_utils.system.system_change import SystemChange
 from ...common.report.groups import ModuleResult, error_lines
 from ..judge.evidence import HostEvidence, JointResult
+from ..judge.gate import Gate
 from ..judge.losses import ShownLosses
 
 #: The parts that a plan pins for one host, as ``plan.json`` has them.
@@ -45,6 +47,9 @@ class HostChanges(NamedTuple):
     system: Sequence[SystemChange] = ()
     #: See ``HostRecord``.
     has_wrong_cluster: bool = False
+    #: What its sysctls do to connections, and the gate that judges this if it has no modules.
+    harms: Sequence[NodeHarm] = ()
+    gate: Gate = Gate()
 
     @classmethod
     def of_modules(cls, host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> HostChanges:
@@ -57,6 +62,13 @@ class HostChanges(NamedTuple):
         """The results by the name of their module."""
         return {module.name: module for module in self.modules}
 
+    @property
+    def needs_verdict(self) -> bool:
+        """False if the run has only steps that cut no connection."""
+        return bool(self.modules or self.harms)
+
     def evidence(self) -> HostEvidence:
         """Return what a verdict needs of the record."""
-        return HostEvidence.of(self.modules, self.joint, self.shown)._replace(turn=self.turn)
+        evidence = HostEvidence.of(self.modules, self.joint, self.shown)
+        return evidence._replace(turn=self.turn, harms=[*evidence.harms, *self.harms],
+                                 gate=evidence.gate if self.modules else self.gate)

@@ -140,9 +140,9 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         if record.error:
             fleet.failed[host] = record.error
             fleet.wrong_cluster += [host] * record.has_wrong_cluster
-        if not modules:
+        if not record.needs_verdict:
             continue
-        if not record.error:
+        if modules and not record.error:
             fleet.hashes[host], fleet.pins[host] = {module.name: module.plan_sha256 for module in modules}, record.pins
         evidence[host] = _in_container(record.evidence(), host, fleet.containers)
         if keys := loss_keys(evidence[host].traffic):
@@ -227,7 +227,7 @@ def _add_to_group(fleet: Fleet, groups: dict[str, Group], record: HostChanges) -
            f"{joint.outlook is None} {record.system}")
     group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), traffic, system=record.system)
     group.hosts.append(host)
-    if all(module.review for module in modules):
+    if modules and all(module.review for module in modules):
         fleet.reviews[host] = {module.name: stored_review(module.review, fleet.reviewed_changes) for module in modules}
         group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]
 

@@ -14,6 +14,7 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import PLAN, Change
 from ...common.report.values import first_of
 from ..judge.evidence import Outlook
+from ..judge.node_harms import title_of
 from ..judge.remarks import Remarks
 from ..judge.verdict import Risk, Verdict
 from .calico_entries import floating_ip_entry, pool_entry, range_entry
@@ -218,9 +219,9 @@ def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entr
             shown[subject].update(entry.hosts)
     for harm in verdict.harms:
         has_own_entry = harm.remark or harm.broken or harm.lost_effect
-        if harm.is_of_bridge:
+        if harm.of_node:
             is_loss = harm.risk == Risk.LOSS
-            yield Entry(EntryKind.OPTION if is_loss else EntryKind.UNKNOWN, f"bridge {harm.subject}", harm.hosts,
+            yield Entry(EntryKind.OPTION if is_loss else EntryKind.UNKNOWN, title_of(harm.of_node), harm.hosts,
                         is_loss=is_loss, subjects=[harm.subject], effects=[EffectLine(harm.reason, is_loss)])
         elif harm.risk == Risk.LOSS and not has_own_entry and not shown[harm.subject].issuperset(harm.hosts):
             yield Entry(EntryKind.UNKNOWN, harm.subject, harm.hosts, is_loss=True, subjects=[harm.subject],

@@ -105,8 +105,7 @@ def _judge_writes(store: ReviewStore, use: ReviewedUse, records: list[HostRecord
     changes, use.waiting, use.run_id = read_records(use.name, use.waiting), [], ""
     marker_of(use.name).unlink(missing_ok=True)
     notes: VerdictNotes | None = VerdictNotes()
-    # No verdict is possible about a host without modules.
-    if any(own.modules or own.error for own in changes.values()):
+    if any(own.needs_verdict or own.error for own in changes.values()):
         notes = _earlier_verdict(store, use, changes, hosts) or _new_verdict(store, use, changes, hosts)
     if notes is None:
         return

@@ -18,7 +18,6 @@ from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.messages import printable
-from ....module_utils.reconcile.result import CUT_BRIDGES
 from ...common.cluster.selection import IGNORED_BY_FOLLOW
 from ...common.files import once_per_run
 from ...common.report.groups import ModuleResult
@@ -215,8 +214,7 @@ class HostLook:
 
     def _add_to_review(self, modules: NodeModules) -> None:
         record, settings = self.record, modules.settings
-        is_judged = bool(settings.modules) and (self._is_check or self._entry.is_pinned or any(
-            CUT_BRIDGES in result for result in modules.results().values()))
+        is_judged = (settings.modules and (self._is_check or self._entry.is_pinned)) or modules.sysctl_harms()
         if is_judged or (not self._is_check and (record.work or settings.is_removal)):
             self._join(self._changes(modules))
             self._warn_about_partial_review(modules)

@@ -160,6 +160,7 @@ def joined_record(host: str, records: Sequence[HostChanges]) -> HostChanges:
                              cluster=later.cluster if later.pins else joined.cluster,
                              protections=later.protections or joined.protections,
                              system=list(dict.fromkeys([*joined.system, *later.system])),
+                             harms=list(dict.fromkeys([*joined.harms, *later.harms])), gate=later.gate,
                              warnings=list(dict.fromkeys([*joined.warnings, *later.warnings])))
     return joined
 

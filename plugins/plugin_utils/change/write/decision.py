@@ -35,7 +35,7 @@ def judge_again(modules: NodeModules) -> HostChanges:
     earlier, changes = judged_changes(modules), node_plan(modules).changes(modules)
     modules.record.results, modules.record.outlook = {}, None
     modules.record.save()
-    if changes.modules:
+    if changes.needs_verdict:
         verdict = _judge_alone(changes, earlier, modules.record.review)
         if verdict.refused:
             raise HostRefusedError(with_advice(refusal(verdict, first_of(harm_texts(verdict.refused), "; ")), verdict))

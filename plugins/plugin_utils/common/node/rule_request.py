@@ -15,9 +15,10 @@ from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.cluster.file import ClusterFileError
-from ....module_utils.cluster.versions import older_objects, older_warning, unpack
+from ....module_utils.cluster.versions import digest, older_objects, older_warning, unpack
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
+from ....module_utils.reconcile.node_harm import HARMS, OLDER, NodeHarm
 from ....module_utils.reconcile.result import LAST_STAMP, OLDER_OBJECTS
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ..cluster.export_versions import noted_stamp, noted_versions
@@ -42,13 +43,18 @@ class RuleRequest(NamedTuple):
     arguments: dict[str, Any]
     source: ReducedFile | None
 
-    def explained(self, result: dict[str, Any]) -> dict[str, Any]:
-        """Return a result with its warnings, and with the names that the user knows."""
+    def explained(self, result: dict[str, Any], has_verdict: bool = False) -> dict[str, Any]:
+        """Return a result with its warnings, and with the names that the user knows.
+
+        ``has_verdict``: it is that of a role's step, whose harms need no warning.
+        """
         options, arguments, source = self
         if source and result.get("traffic"):
             name_endpoints(result["traffic"], source.pod_names)
-        if source and LAST_STAMP in result:
-            _add_older_objects(result, source)
+        if harm := self._older_objects(result):
+            result[HARMS] = [*result.get(HARMS, ()), list(harm)]
+            if not has_verdict:
+                result[WARNINGS] = [*(result.get(WARNINGS) or ()), harm.reason]
         for change in result.get("option_changes") or ():
             if change["name"] in options.variables:
                 change["variable"] = options.variables[change["name"]]
@@ -63,12 +69,18 @@ class RuleRequest(NamedTuple):
             return rewrite_messages(result, lambda text: options.name_variables(text.replace(sent, given)))
         return rewrite_messages(result, options.name_variables)
 
-
-def _add_older_objects(result: dict[str, Any], source: ReducedFile) -> None:
-    module, stamp = result.pop(LAST_STAMP)
-    if older := older_objects(module, noted_versions(source.sha256), unpack(stamp)):
+    def _older_objects(self, result: dict[str, Any]) -> NodeHarm | None:
+        """Add the objects that the run takes back to a result, unless the node has done that. Return their harm."""
+        module, stamp = result.pop(LAST_STAMP, ("", ""))
+        older = result.get(OLDER_OBJECTS)
+        if self.source and stamp:
+            older = older_objects(module, noted_versions(self.source.sha256), unpack(stamp))
+        if not older:
+            return None
         result[OLDER_OBJECTS] = older
-        result[WARNINGS] = [*(result.get(WARNINGS) or ()), printable(older_warning(older))]
+        # After a restore of etcd, the API has other objects each time that it is read. The node stays as it is.
+        identity = digest(stamp if stamp and self.arguments.get("cluster_read_at") else older)
+        return NodeHarm(OLDER, OLDER, printable(older_warning(older)), identity)
 
 
 class ModuleCluster(NamedTuple):

@@ -19,9 +19,9 @@ from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
+from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.result import (
     CAUSES,
-    CUT_BRIDGES,
     LEFT_NODES,
     LOCKOUTS,
     OBSTACLE,
@@ -88,8 +88,7 @@ class ModuleResult:
     has_obstacle: bool = False
     #: How a Service or a floating IP would lock Ansible out, by subject.
     lockouts: Mapping[str, str] = field(default_factory=dict)
-    #: The fields of a ``CutBridge`` by name, for the whole host.
-    cut_bridges: Mapping[str, Sequence[Any]] = field(default_factory=dict)
+    harms: Sequence[NodeHarm] = ()
     #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
     causes: Mapping[str, Any] = field(default_factory=dict)
     #: The Nodes that only the last run had, each with whether it is this host.
@@ -244,7 +243,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
         removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
-        cut_bridges=result.get(CUT_BRIDGES, {}), writer_change=result.get(WRITER_CHANGE, ""),
+        harms=harms_in(result), writer_change=result.get(WRITER_CHANGE, ""),
         is_followed=bool(result.get("followed")), has_obstacle=OBSTACLE in result,
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
 

@@ -18,9 +18,9 @@ from ansible.errors import AnsibleActionFail
 from ....module_utils.commands.module_exit import WRONG_CLUSTER
 from ....module_utils.finding import ERROR, NOTE, Code
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX
+from ....module_utils.reconcile.node_harm import HARMS
 from ....module_utils.reconcile.result import (
     CAUSES,
-    CUT_BRIDGES,
     DESIRED_SHA256,
     HELD_ADDRESSES,
     LEFT_NODES,
@@ -96,7 +96,7 @@ def recordable(result: Mapping[str, Any]) -> dict[str, Any]:
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
-               LOCKOUTS, CUT_BRIDGES, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE)
+               LOCKOUTS, HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE)
     public = {key: value for key, value in result.items() if key not in private}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}

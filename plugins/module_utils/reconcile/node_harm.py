@@ -1,0 +1,32 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A harm that a run does to one node, and that its list of lost connections does not show."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+#: The key of these harms in the result of a step.
+HARMS = "nodenet_harms"
+#: Their kinds. The last two are also their subjects.
+BRIDGE, EXTERNAL_IP, OLDER, BLOCKED_CLIENTS = "bridge", "external IP", "older-objects", "blocked-clients"
+
+
+class NodeHarm(NamedTuple):
+    """One harm."""
+
+    kind: str
+    #: The name by which users accept it.
+    subject: str
+    reason: str
+    #: An exact name covers only harms with the same value.
+    identity: str = ""
+    #: False if the rules cannot be evaluated.
+    is_certain: bool = True
+
+
+def harms_in(result: Mapping[str, Any]) -> list[NodeHarm]:
+    """Return the harms in the result of a step."""
+    return [NodeHarm(*fields) for fields in result.get(HARMS, ())]

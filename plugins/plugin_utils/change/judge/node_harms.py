@@ -1,0 +1,17 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the verdict and the summary make of each kind of ``NodeHarm``."""
+
+from __future__ import annotations
+
+from ....module_utils.reconcile.node_harm import BLOCKED_CLIENTS, BRIDGE, EXTERNAL_IP, OLDER, NodeHarm
+from .cause import Cause
+
+CAUSE_OF_KIND = {BRIDGE: Cause.EDIT, EXTERNAL_IP: Cause.CLAIM, OLDER: Cause.OLDER_OBJECTS,
+                 BLOCKED_CLIENTS: Cause.BLOCKED_CLIENT}
+
+
+def title_of(harm: NodeHarm) -> str:
+    """Return the title of its entry in the summary."""
+    return f"bridge {harm.subject}" if harm.kind == BRIDGE else harm.subject
