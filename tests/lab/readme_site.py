@@ -72,9 +72,7 @@ class ReadmeSite(Lab):
         """Forget what earlier tests have done."""
         self.cleanup = cleanup
         for number in NUMBERS:
-            self._power[number].close()
-            self._erase_disk(number)
-            self.boot(number)
+            self.install(number)
         self.kubectl("delete", "nodes,services,endpointslices", "--field-selector=metadata.name!=kubernetes")
         self.join(1, 2)
         for number in (1, 2):
@@ -91,6 +89,12 @@ class ReadmeSite(Lab):
         # The nodes have no DNS names.
         for number in NUMBERS:
             self.set(f"host_vars/node{number}/address.yml", ansible_host=node_address(number))
+
+    def install(self, number: int) -> None:
+        """Boot a node with a new disk."""
+        self._power[number].close()
+        self._erase_disk(number)
+        self.boot(number)
 
     def _erase_disk(self, number: int) -> None:
         disk = self._folder / f"node{number}.disk"

@@ -8,6 +8,7 @@ from __future__ import annotations
 import itertools
 import time
 from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
 from lab.month.workloads import APP_ADDRESS, APP_NODE_PORT, HOST_PORT, NUMBERS, SMTP, Workloads
@@ -26,10 +27,15 @@ class Connection(NamedTuple):
     host: str
     address: str
     port: int
-    servers: Collection[str]
+    #: Empty for a server that does not say its name.
+    servers: Collection[str] = ()
 
     def works(self, site: ReadmeSite) -> bool:
         """Open it once."""
+        if not self.servers:
+            with suppress(OSError), site.network[self.host].connect(self.address, self.port):
+                return True
+            return False
         reply = request(site.network[self.host], "tcp", self.address, self.port, seconds=2)
         return reply is not None and reply.server in self.servers
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 import json
 import threading
 import time
-from collections import Counter
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from lab.cni import LabCni
 from lab.example import SITE
-from lab.month.connections import all_connections, failing
+from lab.month.connections import all_connections
+from lab.month.faults import MonthFaults
 from lab.month.outages import OUTAGES, Outage
 from lab.month.schedule import Night, NightEvent
 from lab.month.workloads import FLOATING_IP, NUMBERS, SMTP, Workloads
@@ -32,21 +32,17 @@ def _blocks(heading: str, kind: str) -> list[PageBlock]:
     return [block for block in blocks_of(section_of("guide/keep-kube-proxy.md", heading)) if block.kind == kind]
 
 
-class Month:
+class Month(MonthFaults):
     """node1 has the backend nft and the plugin bridge, and node2 has legacy and flannel. Both run kube-proxy."""
 
     def __init__(self, site: ReadmeSite) -> None:
         """Start the cluster, and write the guide's inventory for the first time."""
-        self._site = site
+        super().__init__(site)
         self._cni = LabCni(site, {1: "bridge", 2: "flannel"}, site.cleanup)
         for number in NUMBERS:
             self.restart_proxy(number)
         self._pods = Workloads(site, self._cni)
         self._floating_ips = [FLOATING_IP]
-        #: What the collection has got wrong, each with its night.
-        self.faults: list[str] = []
-        self.counts: Counter[str] = Counter()
-        self._night = 0
         #: How long each command has last taken.
         self._seconds: dict[str, float] = {}
         for block in _blocks("Review and write", "file"):
@@ -56,9 +52,8 @@ class Month:
         self._written = self._input_of_rules()
 
     def live(self, night: Night) -> None:
-        """Go through a day and its night. A wrong result is added to ``faults``, and the month goes on."""
-        self._night += 1
-        print(f"Night {self._night}: {night}", flush=True)
+        """Go through a day and its night."""
+        self._begin(night)
         self._pods.uncordon()
         for event in night.by_day:
             self._happen(event)
@@ -113,7 +108,7 @@ class Month:
 
     def _happen(self, event: NightEvent) -> None:
         getattr(self, event.name)(event.number)
-        self.counts[event.name] += 1
+        self._counts[event.name] += 1
 
     def _input_of_rules(self) -> tuple[str, ...]:
         """Return all that changes in a month and that the inventory's rules depend on."""
@@ -122,7 +117,7 @@ class Month:
     def _run(self, events: Sequence[NightEvent]) -> None:
         has_cause = self._written != self._input_of_rules()
         run = self._type(_RUN, events)
-        self.counts["runs with a cause" if has_cause else "runs without a cause"] += 1
+        self._counts["runs with a cause" if has_cause else "runs without a cause"] += 1
         if run.code:
             self._fault("the run has failed", run)
         else:
@@ -135,7 +130,7 @@ class Month:
 
     def _audit_healthy(self, events: Sequence[NightEvent]) -> None:
         audit = self._type(_AUDIT, events)
-        self.counts["audits without an outage"] += 1
+        self._counts["audits without an outage"] += 1
         if audit.code:
             self._fault("the audit has failed without an outage", audit)
         self._check_connections("after the audit", audit)
@@ -145,7 +140,7 @@ class Month:
         self._site.exec("ctl", "rm", "-f", _REPORT)
         audit = self._type(_AUDIT, events)
         assert not outage.connection.works(self._site), f"{name} has ended during the audit"
-        self.counts["audits with an outage"] += 1
+        self._counts["audits with an outage"] += 1
         if not audit.code:
             self._fault(f"the audit has passed in spite of {name} on node{outage.number}", audit)
         elif not self._has_cause(outage):
@@ -159,12 +154,7 @@ class Month:
                    for finding in report.get("findings", ()))
 
     def _check_connections(self, when: str, run: PlaybookRun) -> None:
-        if connections := failing(self._site, all_connections(self._pods, self._floating_ips)):
-            self._fault(f"{when}, these connections fail: {connections}", run)
-
-    def _fault(self, text: str, run: PlaybookRun) -> None:
-        self.faults.append(f"night {self._night}: {text}")
-        print(f"FAULT in {self.faults[-1]}\n{run.stdout[-6000:]}{run.text[len(run.stdout):]}", flush=True)
+        self._check(all_connections(self._pods, self._floating_ips), when, run)
 
     def _type(self, heading: str, events: Sequence[NightEvent]) -> PlaybookRun:
         """Run the first commands of a section. Events that are left at their end happen then."""
@@ -173,7 +163,7 @@ class Month:
         def let_happen(seconds: float) -> None:
             for event in events:
                 if not has_ended.wait(start + event.moment * seconds - time.monotonic()):
-                    self.counts["events during a command"] += 1
+                    self._counts["events during a command"] += 1
                 self._happen(event)
 
         with ThreadPoolExecutor(1) as pool:

@@ -48,8 +48,8 @@ def draw_nights(seed: int, count: int, outages: int) -> Iterator[Night]:
     """Yield the nights. The last one has no outage unless all have one, so that an audit follows each repair."""
     pick = random.Random(seed)
     with_outage = set(pick.sample(range(max(count - 1, outages)), outages))
-    of_pods, restarts, rare, faults = (_deck(pick, names) for names in (_OF_PODS, _RESTARTS, _RARE, list(OUTAGES)))
-    anything = _deck(pick, _OF_PODS + _RESTARTS)
+    of_pods, restarts, rare, faults = (deck_of(pick, names) for names in (_OF_PODS, _RESTARTS, _RARE, list(OUTAGES)))
+    anything = deck_of(pick, _OF_PODS + _RESTARTS)
 
     def events(*decks: Iterator[str]) -> list[NightEvent]:
         moments = sorted(pick.random() for _deck in decks)
@@ -65,7 +65,7 @@ def draw_nights(seed: int, count: int, outages: int) -> Iterator[Night]:
             yield Night(by_day, events(of_pods, anything), None, events(of_pods, anything))
 
 
-def _deck(pick: random.Random, names: Sequence[str]) -> Iterator[str]:
+def deck_of(pick: random.Random, names: Sequence[str]) -> Iterator[str]:
     """Yield all names in a random order, again and again."""
     while True:
         yield from pick.sample(names, len(names))

@@ -13,14 +13,11 @@ The pods serverN and podN, and the Services of ``readme_site.py``, never change.
 
 from __future__ import annotations
 
-import itertools
-from contextlib import ExitStack
-
 from lab.cni import LabCni
+from lab.month.pods import RunningPods
 from lab.network import node_address, server_address
 from lab.objects import SERVER_PORT
 from lab.readme_site import ReadmeSite
-from support.packets.traffic import run_server
 from support.samples.builders import service
 
 NUMBERS = (1, 2)
@@ -36,22 +33,17 @@ def other(number: int) -> int:
     return 3 - number
 
 
-class Workloads:
-    """Each pod answers with its name."""
+class Workloads(RunningPods):
+    """The pods beside kube-proxy."""
 
     def __init__(self, site: ReadmeSite, cni: LabCni) -> None:
-        self._site, self._cni = site, cni
-        self._serials, self._last_bytes = itertools.count(1), itertools.cycle(range(30, 250))
-        self._servers: dict[str, ExitStack] = {}
-        #: By the name of each pod.
-        self.addresses: dict[str, str] = {}
+        super().__init__(site, cni)
         #: The endpoints of default/app, the oldest first, and the pods that have left it but still answer.
         self.app: list[str] = []
         self._terminating: list[str] = []
         self._job, self._has_preview = "", False
         #: The node that gets no new pods; 0 if there is none.
         self.avoided = 0
-        site.cleanup.callback(self._stop_servers)
         site.cleanup.callback(site.network["client"].status, "ip", "route", "delete", _FLOATING_NETWORK)
         site.api.put(service("app", ports=[{**_PORTS[0], "nodePort": APP_NODE_PORT}], clusterIP=APP_ADDRESS,
                              type="NodePort"))
@@ -62,10 +54,6 @@ class Workloads:
             self._add_to_app(number)
         self._publish()
         self.start_smtp(1)
-
-    def node_of(self, pod: str) -> int:
-        """Return the number of a pod's node."""
-        return int(self.addresses[pod].split(".")[2])
 
     def start_ingress(self, number: int) -> None:
         """Create the pod with the host port of a node, or create it again."""
@@ -132,20 +120,3 @@ class Workloads:
 
     def _publish(self) -> None:
         self._site.set_endpoints("app", *(self.addresses[pod] for pod in self.app))
-
-    def _start(self, name: str, number: int, host_ports: dict[int, int] | None = None,
-               namespace: str = "default") -> None:
-        last_byte = next(byte for byte in self._last_bytes if f"10.244.{number}.{byte}" not in self.addresses.values())
-        self._end(name)
-        self.addresses[name] = self._cni.add_pod(name, number, last_byte, host_ports, namespace)
-        self._servers[name] = ExitStack()
-        self._servers[name].enter_context(run_server(self._site.network[name], name, SERVER_PORT))
-
-    def _end(self, name: str) -> None:
-        if self.addresses.pop(name, None):
-            self._cni.remove_pod(name)
-            self._servers.pop(name).close()
-
-    def _stop_servers(self) -> None:
-        for server in self._servers.values():
-            server.close()
