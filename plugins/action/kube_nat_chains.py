@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import ansible.constants as C
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
@@ -15,7 +14,8 @@ from ..module_utils.agent.last_applied import MODULE_ORDER
 from ..module_utils.commands.internal_options import packed
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
-from ..plugin_utils.change.role.loop_items import replaced_items
+from ..plugin_utils.change.look.connection import server_of
+from ..plugin_utils.change.role.loop_items import loop_options
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
 from ..plugin_utils.common.node.rule_request import RuleRequests, module_cluster
@@ -33,15 +33,17 @@ class ActionModule(ActionBase):
         variables = Variables.of_task(self, task_vars)
 
         def run_module(options: Options) -> dict[str, Any]:
-            host = str(variables.raw["inventory_hostname"])
+            host, module = str(variables.raw["inventory_hostname"]), self._task.action.rpartition(".")[2]
+            if module in MODULE_ORDER:
+                options = self.with_defaults_of_task(module, options, variables)
             writes = not self._task.check_mode and (options.values.get("state") or "present") in ("present", "absent")
             if writes:
                 stop_in_later_play(host, self._task)
             self.choose_connection(variables, task_vars)
             result = self.run_module(options, task_vars or {})
             if writes:
-                note_own_task(host, self._task.action.rpartition(".")[2], result)
-            return self.with_loop_warning(result, options, task_vars or {})
+                note_own_task(host, module, result)
+            return result
 
         return run_task(self._task, variables, run_module)
 
@@ -62,13 +64,9 @@ class ActionModule(ActionBase):
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
 
-    def with_loop_warning(self, result: dict[str, Any], options: Options, variables: dict[str, Any]) -> dict[str, Any]:
-        """Warn if this item of a loop undoes the one before it. A loop can also select the node."""
-        if "ansible_loop_var" not in variables or result.get("failed"):
-            return result
-        task = self._task
-        place = [task.get_path(), variables.get("inventory_hostname"), task.delegate_to, self._play_context.remote_addr]
-        warnings = replaced_items(task.action.rpartition(".")[2], options.values, place, C.DEFAULT_LOCAL_TMP)
-        if warnings:
-            result["warnings"] = [*(result.get("warnings") or ()), *map(options.name_variables, warnings)]
-        return result
+    def with_defaults_of_task(self, module: str, options: Options, variables: Variables) -> Options:
+        """Return the options with the defaults that only a user's own task has. Raises ``AnsibleActionFail``."""
+        values = {**options.values, **loop_options(self._task, module, options.values, variables.raw)}
+        if "refuse" not in values and values.get("state", "present") == "present":
+            values["default_refusal"] = {"connection": server_of(self, variables)}
+        return options._replace(values=values)

@@ -70,6 +70,7 @@ options:
     description:
       - Save the options and the input in O(state_dir), so that the node agent can restore the rules after a reboot or a
         flush.
+      - If the node already has a saved configuration of this module, each task updates it, also with V(false).
     type: bool
     default: false
   guard:
@@ -86,11 +87,12 @@ options:
     description:
       - Effects on new connections that a run must not have. For example, with V(losses) the task fails before it writes
         if connections would fail that could work before.
+      - By default, a task refuses only to take the address and port of Ansible's connection, and to block the pods.
+        A list replaces that default, and V([]) refuses nothing.
     type: list
     elements: str
     choices: [dropped, rejected, untranslated, unknown, unmasqueraded, unblocked, masqueraded, endpoints, affinity,
               delivered, refused, losses]
-    default: []
   saves:
     description:
       - Compare saved rules instead of those of this machine, in check mode. The value is the path of the files without
@@ -223,7 +225,7 @@ left_to:
   version_added: 0.12.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
-  returned: with O(remember=true)
+  returned: with O(remember=true), or if the node has a saved configuration
   type: bool
 traffic:
   description: What the plan changes for new connections, with the number of C(losses) and the C(changes), each with its

@@ -44,6 +44,7 @@ options:
         CIDR.
       - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
         pools.
+      - In a loop, the default is V(false), so that each item keeps the pools of the others.
     type: bool
     default: true
     version_added: 0.3.0

@@ -64,6 +64,7 @@ options:
         that must match. A name is looked up only when its task runs.
       - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
         floating IPs.
+      - In a loop, the default is V(false), so that each item keeps the floating IPs of the others.
     type: bool
     default: true
     version_added: 0.3.0

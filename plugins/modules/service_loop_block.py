@@ -52,6 +52,7 @@ options:
         its network. Removing it does not unblock a part of a larger range.
       - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
         ranges.
+      - In a loop, the default is V(false), so that each item keeps the ranges of the others.
     type: bool
     default: true
     version_added: 0.3.0
@@ -71,17 +72,11 @@ options:
     choices: [drop, reject, disabled]
   pools:
     description:
-      - CIDRs or IPPool objects that must not be blocked, in addition to the IPPool objects in O(cluster). The module
-        warns if a blocked range overlaps a pool, or fails with O(strict=true).
+      - CIDRs or IPPool objects that must not be blocked, in addition to the IPPool objects in O(cluster). By default,
+        a task refuses a new range that overlaps one of them, see O(refuse).
     type: list
     elements: raw
     default: []
-  strict:
-    description:
-      - Fail if a blocked range overlaps one of the O(pools) or contains an address of the node. By default, the module
-        only warns.
-    type: bool
-    default: false
 """
 
 EXAMPLES = r"""

@@ -210,7 +210,7 @@ OPTIONS = {
         "calico_version": "3.33", "enabled": True, "metadata_address": "192.0.2.9:8775", "node_name": clusters.NODE},
     "service_loop_block": {
         "cidrs": ["10.96.0.0/12", "fd00:96::/108", "10.97.0.1"], "pools": ["10.244.0.0/16", {"cidr": "10.245.0.0/16"}],
-        "action": "drop", "strict": False, "calico_version": "3.33"},
+        "action": "drop", "calico_version": "3.33"},
     "calico_host_ips": {
         "addresses": [{"address": "192.0.2.11", "interface": "eth0"}, {"address": "2001:db8::11", "interface": "eth0"}],
         "workload_prefixes": ["cali"], "exclude_interfaces": ["kube-ipvs0", "/^docker/"], "forward_check": True,

@@ -12,16 +12,18 @@ shared:
     remember:
       - They are saved after a successful run with O(state=present). M(metal.nodenet.node_agent) installs the agent.
       - With O(state=absent), delete what was saved. With O(families), the other family stays saved.
-      - With V(false), what an earlier task has saved stays, and the node agent returns to it. If that would undo this
-        task, the module warns, also in check mode and if the rules do not change.
+      - A task with only one of two saved O(families) cannot update the saved configuration. Without this option, it
+        fails if the node agent would undo it.
       - The task reports a change if the saved configuration changes, even if the rules do not.
     guard:
       - With or without this option, the module never writes while the guard of another run is armed.
     expect_plan:
       - An empty string stands for a plan without changes. A run that has nothing to change always succeeds.
     refuse:
-      - If the plan has one of them, the module fails before it writes, and in check mode too. Without this option,
-        RV(traffic) in check mode shows the effects of a plan.
+      - A refusal comes before the write, and in check mode too. With V([]), RV(traffic) in check mode shows the effects
+        of a plan.
+      - Pods count as blocked if a new blocked range has pods, their pool, an endpoint or a gateway of the node, or if a
+        new floating IP is the address of a pod on the node. The default never refuses O(state=absent).
       - V(losses) - connections fail that could work before, whatever the effect. The module knows only its own changes
         on its own node, so a floating IP that moves to another node is a loss, too.
       - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections before, or they were forwarded.
@@ -195,9 +197,11 @@ floating_ip:
         does not restore the entries, but names them in a warning.
       - The node keeps a record of the last run for entries that the rules cannot show, for example after all rules of
         an address family were flushed. A rollback restores that record, too.
-      - After a reboot or a flush, the node agent restores the last-applied configuration as it is. So use
-        O(remember=true) in all tasks of a module or in none. It stores all entries as one list, which replaces a stored
-        cluster file, so the module no longer follows the cluster.
+      - A last-applied configuration gets all entries as one list. That replaces a stored cluster file, so the module no
+        longer follows the cluster.
+      - A loop around C(include_tasks) or C(include_role) counts, too. The default stays V(true) if the items are the
+        hosts of C(delegate_to), or if all items read one O(cluster). An entry that you delete from a loop stays on the
+        node until a task with O(state=absent) names it.
       - After the last entry is removed, the empty chains stay. O(state=absent) with O(exclusive=true) removes them.
 service_loop_block:
   description:

@@ -1,54 +1,42 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Warns if the node agent will not keep what a run has written, because the last-applied configuration differs.
+"""Compares a run with the last-applied configuration, which the node agent would restore.
 
 The two are compared by their rendered rules, because after a flush the run's changes do not show whether they differ.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, ModuleDefinition
 from ..reconcile.states import ModuleOptions
-from ..runtime_files import is_running
-from ..state_dir import FOLLOW
 from .last_applied import Configuration
 
 
-def contradictions(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,
-                   stored: Configuration, new: Configuration) -> Iterator[str]:
-    """Yield the warnings of a successful run, also in check mode.
+def check_left_out_families(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions],
+                            context: RunContext, stored: Configuration, new: Configuration) -> list[str]:
+    """Return warnings, or raise ``NetfilterError``, if a run has only some families of the last-applied configuration.
 
-    ``stored``: the last-applied configuration before the run. ``new``: that of the run, with its markers.
+    A configuration has one input for all its families. So the run can only replace it, or leave it as it is.
     """
-    if stored.params is None:
-        return
     options = context.options
-    is_followed = is_running(FOLLOW)
-    if options.state == "absent":
-        removes_stored_rules = not options.families or stored.families() & set(options.families)
-        if removes_stored_rules and not options.remember:
-            yield (f"the last-applied configuration of {module.name} on this node still has the rules that this task "
-                   f"removes. {_restorer(is_followed)}. Set remember: true to remove them from it, too.")
-        return
-    if not options.remember and has_other_rules(module, detection, context, stored, new):
-        yield (f"the last-applied configuration of {module.name} on this node has other rules than this task. "
-               f"{_restorer(is_followed)}. Set remember: true to replace it with that of this task.")
-    left_out = sorted(stored.families().difference(options.families)) if options.families else []
-    if options.remember and left_out:
-        yield (f"families: the {left_out[0]} rules of {module.name} stay on the node, but the node agent no longer "
-               f"restores or updates them. Add {left_out[0]} to keep them, or remove them with the state absent.")
-
-
-def _restorer(is_followed: bool) -> str:
-    if is_followed:
-        return "The service nodenet-follow restores them within seconds"
-    return "The node agent restores them after a reboot, or as early as its next check for a flush"
+    if options.state != "present" or not options.families:
+        return []
+    left_out = sorted(stored.families().difference(options.families))
+    if left_out and options.remember:
+        return [f"families: the {left_out[0]} rules of {module.name} stay on the node, but the node agent no longer "
+                f"restores or updates them. Add {left_out[0]} to keep them, or remove them with the state absent."]
+    if left_out and has_other_rules(module, detection, context, stored, new):
+        raise NetfilterError(
+            f"families: the last-applied configuration of {module.name} also has {left_out[0]}, so this task cannot "
+            f"update it, and the node agent would undo the task. Nothing was written. Add {left_out[0]} with its "
+            f"input, or set remember: true to store the configuration without {left_out[0]}")
+    return []
 
 
 def has_other_rules(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,

@@ -28,7 +28,7 @@ _SINGLE_RUN: Params = {"remember": False, "guard": None, "expect_plan": None, "d
                        "remote_src": True, "cluster_sha256": None, "saves": None, "refuse": [], "review": False,
                        "kube_proxy_mode": None, "node_candidates": None, "blanks": None, "cluster_read_at": None,
                        "expect_followed": None, "keep_reachable": None, "cluster_versions": None, "pod_addresses": None,
-                       "leave_to_owner": None}
+                       "leave_to_owner": None, "default_refusal": None}
 #: These modules need ``allow_empty`` only for the run that removes their rules, so it is not stored either.
 _ALLOW_EMPTY_ONCE = ("floating_ip", "service_loop_block")
 _GZIP_MAGIC = b"\x1f\x8b"
@@ -190,6 +190,11 @@ def read_all(state_dir: StateDir) -> Iterator[Configuration]:
         found = read(state_dir, APPLIED, module)
         if found is not None:
             yield found
+
+
+def has_configuration(state_dir: StateDir, module: str) -> bool:
+    """Return whether a module has a last-applied configuration, or gets one when a run is confirmed."""
+    return any(state_dir.exists(folder, f"{module}.json") for folder in (APPLIED, PENDING))
 
 
 def is_stored(state_dir: StateDir, configuration: Configuration, guarded: bool) -> bool:

@@ -15,7 +15,7 @@ from .last_applied import Configuration
 from .last_input import OBJECT_OPTIONS
 
 #: Objects of the cluster, and options that only say how a run works.
-_NOT_LISTED = frozenset((*OBJECT_OPTIONS, "state", "allow_empty", "strict", "lock_timeout", "takeover", "verify"))
+_NOT_LISTED = frozenset((*OBJECT_OPTIONS, "state", "allow_empty", "lock_timeout", "takeover", "verify"))
 _FIRST = ("mode", "dataplane", "backend")
 
 

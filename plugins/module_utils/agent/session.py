@@ -29,7 +29,7 @@ from ..stored.format import StateError
 from . import last_applied
 from .commit_confirm import guard, later_changes, left_rules, writes
 from .commit_confirm.confirm import finish_confirmation
-from .contradictions import contradictions
+from .contradictions import check_left_out_families
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
 from .entry_records import read_record, record_entries
 from .followed_input import (
@@ -145,13 +145,16 @@ class _Session:
         if self._task.blanks:
             BlankJudge(self._module, self._task, self._earlier, self._detection, self._context,
                        self._followed_objects).judge(self._stored)
+        about_families = check_left_out_families(self._module, self._detection, self._context, self._stored,
+                                                 self._configuration)
         options, cache = self._options, self._cache()
         result = self._left_by_removal() or self._cached_result(cache) or self._reconcile()
         if self._remembered is None:
             self._commit(result)
         if cache and not result.left_to and not (options.check_mode and result.changed):
             cache.write(result, self._context.warnings, self._configuration.kept)
-        # The next run must not get this warning from the cache.
+        # The next run must not get these warnings from the cache.
+        self._context.warnings += about_families
         if self._older_objects:
             self._context.warnings.append(older_warning(self._older_objects))
         if options.check_mode:
@@ -162,8 +165,6 @@ class _Session:
         if not self._context.may_write:
             result = result._replace(
                 desired_sha256=desired_sha256(self._module, self._followed_detection(), self._context))
-        self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
-                                                 self._configuration)
         return result._replace(remembered=self._remembered) if options.remember else result
 
     def _of_check(self, result: RunResult) -> RunResult:

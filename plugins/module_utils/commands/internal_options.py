@@ -18,9 +18,9 @@ from ..netfilter.errors import NetfilterError
 
 INTERNAL = "internal"
 #: The fields of the option tables describe them.
-INTERNAL_OPTIONS = frozenset({"blanks", "cluster_read_at", "cluster_sha256", "cluster_versions", "expect_followed",
-                              "keep_reachable", "leave_to_owner", "named_pods", "node_candidates", "pod_addresses",
-                              "review"})
+INTERNAL_OPTIONS = frozenset({"blanks", "cluster_read_at", "cluster_sha256", "cluster_versions", "default_refusal",
+                              "expect_followed", "keep_reachable", "leave_to_owner", "named_pods", "node_candidates",
+                              "pod_addresses", "review"})
 
 
 def public_arguments(arguments: Mapping[str, Any]) -> dict[str, Any]:

@@ -14,7 +14,9 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..agent.commit_confirm.guard import guard_of_other_run
+from ..agent.earlier_runs import last_configuration
 from ..agent.entry_session import run_entry_session
+from ..agent.last_applied import has_configuration
 from ..agent.session import run_session
 from ..blanks import is_blank, read_blanks
 from ..cluster.fields import ObjectError
@@ -27,6 +29,7 @@ from ..messages import first_names, printable
 from ..netfilter.errors import NetfilterError
 from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
+from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
 from ..reconcile.reconcile import with_traffic
@@ -34,6 +37,7 @@ from ..reconcile.result import OWN_SHA256, RunResult
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import with_surroundings
+from ..state_dir import StateDir
 from ..system.saved_firewall import saved_rule_warnings
 from ..trace.compare.traffic import RulesChange, TrafficEffects
 from ..trace.model.limits import MOST_DESTINATIONS
@@ -86,9 +90,23 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
 
     def run() -> dict[str, Any]:
         params = unpacked(module.params, definition.options.argument_spec())
+        params["remember"] = params["remember"] or _updates_stored(definition.name, params)
         return _run(definition, params, module.check_mode, warnings)
 
     exit_with(module, run, **{WARNINGS: warnings})
+
+
+def _updates_stored(module: str, params: Mapping[str, Any]) -> bool:
+    """Return whether a task must replace the node's last-applied configuration, or healing would undo the task."""
+    if params["state"] not in ("present", "absent") or params["saves"]:
+        return False
+    state_dir = StateDir(params["state_dir"])
+    if not has_configuration(state_dir, module):
+        return False
+    if params["state"] == "absent" or not params["families"] or not params.get("exclusive", True):
+        return True
+    # To store this task would end the healing of the other family. See ``check_left_out_families``.
+    return last_configuration(state_dir, module, params["guard"] is not None).families() <= set(params["families"])
 
 
 def module_result(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
@@ -130,6 +148,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
+    if options.default_refusal is not None:
+        context.check_harm = _refuse_harm
     offer_last_rules(definition, options, context.node)
     effects: dict[str, Any] = {}
     try:
@@ -154,6 +174,13 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         if result.differences:
             open_results[definition.name] = OpenResult(result, context)
     return {**_as_json(definition.name, result, options), **effects}
+
+
+def _refuse_harm(plan: RunPlan, context: RunContext) -> None:
+    # A run without changes loads no code that compares traffic.
+    from .default_refusal import refuse_harm
+
+    refuse_harm(plan, context)
 
 
 def _as_json(module: str, result: RunResult, options: ModuleOptions) -> dict[str, Any]:

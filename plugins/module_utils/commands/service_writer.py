@@ -13,13 +13,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..agent.earlier_runs import read_option_records
-from ..agent.last_applied import MODULE_ORDER
+from ..agent.last_applied import MODULE_ORDER, has_configuration
 from ..agent.last_input import recorded_params
 from ..node_state.from_kernel import KernelState
 from ..reconcile.owner import SERVICE_MODULE, is_followed_node, running_owners
 from ..reconcile.run import run_plan
 from ..reconcile.writer_change import WRITER_CHANGE, WriterChange
-from ..state_dir import APPLIED, PENDING, StateDir
+from ..state_dir import StateDir
 from .module_exit import outcome_of
 from .run_module import OpenResult, validated_run
 
@@ -49,13 +49,13 @@ def note_writer_change(steps: Sequence[Mapping[str, Any]], results: Mapping[str,
 
 def _taken(state_dir: StateDir, differing: OpenResult | None) -> WriterChange | None:
     """For a run that writes the Services. ``differing``: None if the node already has their rules."""
-    if is_stored(state_dir, SERVICE_MODULE):
+    if has_configuration(state_dir, SERVICE_MODULE):
         return None
     if _proxy_runs():
         return WriterChange.FROM_RUNNING_PROXY
     if _has_run_since_boot():
         return None
-    if differing is None or any(is_stored(state_dir, module) for module in MODULE_ORDER):
+    if differing is None or any(has_configuration(state_dir, module) for module in MODULE_ORDER):
         return WriterChange.FROM_ABSENT_PROXY
     from ..trace.compare.frontends import has_proxy_rules
 
@@ -65,18 +65,13 @@ def _taken(state_dir: StateDir, differing: OpenResult | None) -> WriterChange | 
 
 def _left(state_dir: StateDir) -> WriterChange | None:
     """For a run with ``node_kube_nat: false``."""
-    has_services = is_stored(state_dir, SERVICE_MODULE)
+    has_services = has_configuration(state_dir, SERVICE_MODULE)
     if not (has_services or recorded_params(SERVICE_MODULE)):
         return None
     if _proxy_runs():
         return WriterChange.TO_RUNNING_PROXY if has_services else None
     # The follower goes on writing the stored Services.
     return None if has_services and is_followed_node(state_dir) else WriterChange.TO_ABSENT_PROXY
-
-
-def is_stored(state_dir: StateDir, module: str) -> bool:
-    """Return whether a module has a last-applied configuration, or gets one when a run is confirmed."""
-    return any(state_dir.exists(folder, f"{module}.json") for folder in (APPLIED, PENDING))
 
 
 def _has_run_since_boot() -> bool:

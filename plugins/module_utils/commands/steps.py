@@ -22,7 +22,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
-from ..agent.last_applied import MODULE_ORDER
+from ..agent.last_applied import MODULE_ORDER, has_configuration
 from ..finding import text_of
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
@@ -37,7 +37,7 @@ from .missing_input import has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
 from .run_module import OpenResult, module_result, validated_run
-from .service_writer import is_stored, note_writer_change
+from .service_writer import note_writer_change
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]
@@ -84,7 +84,7 @@ def _update_stored(steps: Sequence[_Step]) -> list[str]:
             continue
         # The module reports an invalid directory.
         with suppress(NetfilterError):
-            if is_stored(StateDir(options.get("state_dir") or DEFAULT_PATH), step["module"]):
+            if has_configuration(StateDir(options.get("state_dir") or DEFAULT_PATH), step["module"]):
                 options["remember"] = True
                 remembering.append(step["name"])
     return remembering

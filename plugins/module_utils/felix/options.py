@@ -275,8 +275,6 @@ class ServiceLoopOptions(EntryOptions):
     action: str = felix_option("str", Parameter(
         "serviceLoopPrevention", values.one_of({name: name for name in (DROP, REJECT, DISABLED)}), DROP, DISABLED),
         sign=Sign(names.CIDR_BLOCK, " -j REJECT", " reject"), choices=[DROP, REJECT, DISABLED])
-    #: Fail instead of warn if a range overlaps an IP pool or contains an address of the node.
-    strict: bool = option("bool", False)
 
 
 class HostAddress(TypedDict):

@@ -26,7 +26,7 @@ from .states import RunOptions
 from .timings import PhaseTimer
 
 if TYPE_CHECKING:
-    from .dataplane import DataplanePlan
+    from .dataplane import DataplanePlan, RunPlan
     from .definition import Task
 
 #: Table and name of a chain in which kube-proxy always has rules.
@@ -69,6 +69,10 @@ class RunContext:
         self.cleaned_flows: Sequence[FlowSelector] = ()
         #: Selects flows that can become stale without a change of rules, given the plans. A module's ``build`` sets it.
         self.dead_flows: Callable[[Sequence[DataplanePlan]], list[FlowSelector]] = lambda _plans: []
+        #: Raises ``NetfilterError`` if a plan with changes must not be written. It is also called in check mode.
+        self.check_harm: Callable[[RunPlan, RunContext], None] = lambda _plan, _context: None
+        #: The networks that have pods according to the input. A module's ``build`` can set them.
+        self.pod_networks: Sequence[str] = ()
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.
         self.warnings: list[Message] = []
         #: See ``Detection.newer``.

@@ -37,12 +37,22 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
 
     If that is unknown, the subject is ``UNKNOWN_LOCKOUT``. Outside of check mode, raises ``NetfilterError`` instead.
     """
-    listeners = _listeners_of_ansible(context.node, connection)
+    reasons, texts = find_lockouts(plan, context.node, connection)
+    if reasons and not context.options.check_mode:
+        raise NetfilterError(f"{texts[0]}, so this module has written nothing. If this is intended, add "
+                             f"{' and '.join(reasons)} to nodenet_accept")
+    context.warnings += texts
+    return reasons
+
+
+def find_lockouts(plan: RunPlan, node: NodeState, connection: Mapping[str, Any]) -> tuple[dict[str, str], list[str]]:
+    """Return the result of :func:`check_lockout`, and a message for each of its items."""
+    listeners = _listeners_of_ansible(node, connection)
     if not listeners:
-        return {}
+        return {}, []
     from ..trace.compare.row_fields import traffic_of
 
-    traffic = traffic_of((_to_listeners(with_surroundings(change, context.node), listeners)
+    traffic = traffic_of((_to_listeners(with_surroundings(change, node), listeners)
                           for change in plan.rules_changes()), plan.service_of)
     port = f"port {listeners[0].port}, on which Ansible reaches the node"
     reasons = {subject: f"takes over {port}" for change in traffic["changes"] if change.get("host_ports")
@@ -52,11 +62,7 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
     if not traffic["complete"] and _may_concern(plan, listeners):
         reasons[UNKNOWN_LOCKOUT] = f"the change may take over {port}"
         texts.append(f"{reasons[UNKNOWN_LOCKOUT]}. Its effect is unknown ({traffic['unfinished']})")
-    if reasons and not context.options.check_mode:
-        raise NetfilterError(f"{texts[0]}, so this module has written nothing. If this is intended, add "
-                             f"{' and '.join(reasons)} to nodenet_accept")
-    context.warnings += texts
-    return reasons
+    return reasons, texts
 
 
 def _may_concern(plan: RunPlan, listeners: list[Listener]) -> bool:

@@ -83,6 +83,8 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
             raise NetfilterError(warning.evidence)
         context.warnings.append(warning)
         return summarize()._replace(obstacle=warning.evidence if changed else "")
+    if plan:
+        context.check_harm(plan, context)
     if not writes:
         return summarize()
     before_write()

@@ -37,13 +37,15 @@ class RunOptions(OptionTable):
     remember: bool = option("bool", False)
     guard: str | None = option("str")
     expect_plan: str | None = option("str")
-    refuse: Sequence[str] = option("list", [], elements="str", choices=REFUSABLE)
+    refuse: Sequence[str] | None = option("list", elements="str", choices=REFUSABLE)
     saves: str | None = option("path")
     #: For a followed node: when the run has read ``cluster`` from the API, and the source that its verdict has judged.
     cluster_read_at: float | None = option("float")
     expect_followed: bool | None = option("bool")
     #: ``host`` and ``port`` of Ansible's connection. See ``lockout.py``.
     keep_reachable: Mapping[str, Any] | None = option("dict")
+    #: Set for a user's task without ``refuse``. Its key ``connection`` is like ``keep_reachable``.
+    default_refusal: Mapping[str, Any] | None = option("dict")
     #: With ``state: absent``: a running kube-proxy or Felix keeps its rules, and that is no error.
     leave_to_owner: bool | None = option("bool")
     #: The stamp of the cluster file; see ``cluster/versions.py``.
@@ -109,7 +111,7 @@ class ModuleOptions(RunOptions):
     def from_params(cls: type[_Options], params: Mapping[str, Any], check_mode: bool = False) -> _Options:
         """Convert validated parameters. Those of audits, previews and stored files lack some of the controller."""
         return super().from_params({"cluster_versions": None, "named_pods": None, "pod_addresses": None,
-                                    "leave_to_owner": None, **params}, check_mode)
+                                    "leave_to_owner": None, "default_refusal": None, **params}, check_mode)
 
     @classmethod
     def inline_inputs(cls) -> list[str]:

@@ -33,6 +33,13 @@ def _with_feature_gates(old: Content) -> Content:
             "explicit": sorted([*explicit, "feature_gates"]) if isinstance(explicit, list) else explicit}
 
 
+def _without_strict(old: Content) -> Content:
+    """Return a last-applied configuration without the option ``strict``, which no rule depends on."""
+    if not isinstance(old.get("params"), dict):
+        return old
+    return {**old, "params": {name: value for name, value in old["params"].items() if name != "strict"}}
+
+
 def _with_losses_by_host(old: Content) -> Content:
     """Return a plan without pins, and with one list of losses by host. Version 4 has one by module and effect."""
     losses: Any = old.get("losses")
@@ -50,9 +57,10 @@ def _with_losses_by_host(old: Content) -> Content:
 #: Version 7 adds ``generation``.
 #: Version 8 can have inline data beside a cluster file. An older agent would restore the entries of that file.
 #: Version 9 can have mappings without ``internal``, with ``named_pods``, and mappings with ``is_named``.
+#: Version 10 lacks the option ``strict``.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
-    lambda old: {**old, "generation": 0}, dict, dict])
+    lambda old: {**old, "generation": 0}, dict, dict, _without_strict])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.

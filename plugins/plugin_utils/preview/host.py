@@ -95,7 +95,7 @@ class _PreviewHost:
                    for name in self.modules(facts)}
         params = {name: self._validated(name, given) for name, given in options.items()}
         of_playbook = resolve(self._variables, "nodenet_refuse")
-        refused = {name: [*of_playbook, *values["refuse"]] for name, values in params.items()}
+        refused = {name: [*of_playbook, *(values["refuse"] or ())] for name, values in params.items()}
         state, warnings = self._state(params)
         concerned = [name for name in params if _is_concerned(name, params[name], set(facts.changed_kinds))]
         files = [base64.b64encode(Path(self._folder, name).read_bytes()).decode() for name in OBJECT_FILES]

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Compares all rules of Services with the last-applied configuration, to find damage that the markers do not show.
 
-Not each difference is damage. A follower, kube-proxy or a task without ``remember`` may have written newer objects, and
+Not each difference is damage. A follower, kube-proxy or an earlier release may have written newer objects, and
 a restore would bring back old endpoints. So only differences count that newer objects do not explain.
 """
 
@@ -67,7 +67,7 @@ def _find_damage(state_dir: StateDir, configuration: Configuration, has_other_ad
 
 
 def _has_address_options_of(configuration: Configuration) -> bool:
-    """Return False if a task without ``remember`` has selected other addresses for node ports."""
+    """Return False if a task of an earlier release has selected other addresses for node ports, and not stored them."""
     recorded, stored = recorded_params(configuration.module), configuration.params or {}
     return all(recorded.get(name) in (None, stored.get(name)) for name in _ADDRESS_OPTIONS)
 

@@ -26,16 +26,14 @@ def desired_rules(cidrs: Iterable[ServiceCidr], options: ServiceLoopOptions, fam
                   node_networks: Sequence[Network] = ()) -> tuple[ManagerRules, list[str]]:
     """Return the desired state of one family, and warnings.
 
-    ``pools`` and ``node_networks`` (the node's addresses) should not be blocked. An overlap is a warning, or a
-    ``ValueError`` with the option ``strict``. With the eBPF dataplane, Felix creates routes instead of the chain.
+    ``pools`` and ``node_networks`` (the node's addresses) should not be blocked. An overlap is a warning.
+    With the eBPF dataplane, Felix creates routes instead of the chain.
     """
     if options.bpf:
         return absent_rules(family), []
     blocked = [] if options.action == DISABLED else sorted(cidr for cidr in cidrs if cidr.network.family == family)
     distinct = _first_of_each_network(blocked)
     warnings = _overlaps(distinct, "the pool", pools) + _overlaps(distinct, "an address of the node", node_networks)
-    if warnings and options.strict:
-        raise ValueError("; ".join(warnings))
     verdict = rule.REJECT if options.action == REJECT else rule.DROP
     rules = [rule.Rule((rule.Address(rule.DESTINATION, cidr.text, cidr.network.text),), verdict) for cidr in blocked]
     # Felix sorts the ranges as text, and writes one that is in two lists twice.

@@ -56,6 +56,10 @@ def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, con
     warnings += inline_mistakes("pools", options.pools)
     # The addresses of load balancers are meant to be advertised and blocked.
     pool_networks = [pool.network for pool in pools if not pool.lb_only]
+    # A cluster can have a pool without pods, only to keep a network from being masqueraded.
+    listed = read_pools(_pool_objects(options, ()))[0]
+    context.pod_networks = [pool.network.text for pool in (*listed, *(pool for pool in pools if pool.masquerade))
+                            if not pool.lb_only]
     addresses = context.node.addresses()
     node_networks = [network_of(parse_address(address)) for address in addresses]
     return Manager(

@@ -68,12 +68,12 @@ def known_addresses(pods: Sequence[str], family: str, tables: Sequence[NftTable]
     """Return what the sets in tables of a family tell about addresses. ``pods``: the networks of pods."""
     cluster_ips, hairpin = ([table.sets[name].elements for table in tables if name in table.sets]
                             for name in (names.CLUSTER_IPS, names.HAIRPIN_CONNECTIONS))
-    known = known_pods(family, pods)._replace(virtual=_addresses(cluster_ips), names=_service_ranges(tables))
+    known = known_pods(family, pods)._replace(virtual=_addresses(cluster_ips), names=service_ranges(tables))
     # Older versions have no set of connections from an endpoint to itself, which has only endpoints on this node.
     return known._replace(local_endpoints=_addresses(hairpin)) if hairpin else known
 
 
-def _service_ranges(tables: Sequence[NftTable]) -> list[AddressName]:
+def service_ranges(tables: Sequence[NftTable]) -> list[AddressName]:
     """Return the ranges in which the tables drop traffic to unused addresses. nft joins networks to ``FIRST-LAST``."""
     ranges = []
     for text in sorted({text for table in tables for text in service_cidrs(table)}):

@@ -9,7 +9,7 @@ from typing import Any
 
 from ansible.plugins.connection import ConnectionBase
 
-from ...common.runtime.private_names import connection_of, port_of
+from ...common.runtime.private_names import connection_of, port_of, task_of
 from ...common.variables.settings import Variables
 
 _SSH_PORT = 22
@@ -26,5 +26,8 @@ def server_of(action: Any, variables: Variables) -> dict[str, Any] | None:
     """Return the option ``keep_reachable`` for the host of a task; None if Ansible runs on that host itself."""
     if str(connection_of(action).transport).rpartition(".")[2] == "local":
         return None
-    host = variables.get("ansible_host") or variables.raw["inventory_hostname"]
+    name = variables.raw["inventory_hostname"]
+    if delegate := task_of(action).delegate_to:
+        name, variables = delegate, variables.of_values(variables.raw["ansible_delegated_vars"][delegate])
+    host = variables.get("ansible_host") or name
     return {"host": str(host), "port": int(variables.get("ansible_port") or port_of(action) or _SSH_PORT)}

@@ -1,72 +1,71 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Warns if an item of a loop removes what the item before it has written.
+"""Keeps an item of a loop from removing what the other items write.
 
-The items of a loop over ``include_tasks`` run in different processes. So the last item of each task and node is kept in
-a file, in the temporary directory that Ansible removes at its end.
+The loop can be the task's own, or that of an ``include_tasks`` or ``include_role`` around it. A task still replaces its
+list if its loop only selects the node, or if no item can have other entries.
 """
 
 from __future__ import annotations
 
-import hashlib
-import json
-import os
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Mapping
 from typing import Any
 
-from ansible.module_utils.common.validation import check_type_list
-from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.errors import AnsibleActionFail
 
 from ....module_utils.commands.arguments import ARGUMENTS
-from ....module_utils.messages import first_names
-from ....module_utils.netfilter.model import FAMILIES
+from ...common.runtime.private_names import parents_of
+from ...common.variables.references import References
 
-#: The options that have the entries of a module.
-_INPUTS = {"kube_nat_chains": ("services", "endpoint_slices", "cluster"), "calico_masq": ("pools", "cluster"),
-           "floating_ip": ("mappings", "objects", "cluster"),
-           "service_loop_block": ("cidrs", "bgp_configuration", "cluster")}
+#: The options that list the entries of a module.
+_LISTS = {"kube_nat_chains": ("services", "endpoint_slices"), "calico_masq": ("pools",),
+          "floating_ip": ("mappings", "objects"), "service_loop_block": ("cidrs", "bgp_configuration"),
+          "calico_host_ips": ("addresses",)}
 
 
-def replaced_items(module: str, arguments: Mapping[str, Any], place: Sequence[object], folder: str) -> list[str]:
-    """Record an item that has run, and return a warning if it lacks entries of the one before it.
+def loop_options(task: Any, module: str, options: Mapping[str, Any], variables: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that a loop adds to a task. ``variables``: those of the task, with their templates.
 
-    ``place``: identifies the task and the node. ``folder``: the temporary directory of this run of Ansible.
+    Raises ``AnsibleActionFail`` if the items would replace each other, because the module has no single entries.
     """
-    if module not in _INPUTS or (arguments.get("state") or "present") != "present" or arguments.get("saves"):
-        return []
-    if arguments.get("exclusive") is not None and not boolean(arguments["exclusive"], strict=False):
-        return []
-    names = [_name_of(entry) for option in _INPUTS[module] for entry in _as_list(arguments.get(option))]
-    path = os.path.join(folder, "nodenet-loop-" + hashlib.sha256(repr([module, *place]).encode()).hexdigest())
-    by_family: dict[str, list[str]] = {}
-    with suppress(OSError, ValueError), open(path, encoding="utf-8") as file:
-        by_family = json.load(file)
-    families = _as_list(arguments.get("families")) or FAMILIES
-    lost = sorted({name for family in families for name in by_family.get(family, ())}.difference(names))
-    with suppress(OSError), open(path, "w", encoding="utf-8") as file:
-        json.dump({**by_family, **dict.fromkeys(families, names)}, file)
-    if not lost:
-        return []
-    remedy = ", or set exclusive: false" if "exclusive" in ARGUMENTS[module]["argument_spec"] else ""
-    return [f"each item of this loop replaces all rules of {module}, so this item removes those for "
-            f"{first_names(lost)}. Put all entries into one task{remedy}"]
+    if "exclusive" in options or options.get("state", "present") not in ("present", "absent") or options.get("saves"):
+        return {}
+    of_loops = _loop_variables(task, variables)
+    if not of_loops:
+        return {}
+    lists = [name for name in _LISTS[module] if name in options]
+    words = _words_in(task, lists or options.keys() & {"cluster"}, variables)
+    uses_item = not words.isdisjoint(of_loops)
+    if "exclusive" in ARGUMENTS[module]["argument_spec"]:
+        # A list can also get the item through a fact or a lookup, and an included file can have further tasks.
+        may_differ = words or any("ansible_loop_var" in parent.vars for parent in parents_of(task))
+        # One export for all items stays the whole input, or the module would no longer follow the cluster.
+        return {"exclusive": False} if uses_item or (lists and may_differ) else {}
+    has_other_target = task.delegate_to or not _words_in(task, options.keys() & {"families"}, variables).isdisjoint(
+        of_loops)
+    if lists and uses_item and not has_other_target and options.get("refuse") != []:
+        raise AnsibleActionFail(f"{lists[0]}: each item of this loop would replace all rules of {module}. Nothing was "
+                                "written. Put all entries into one task. If this is intended, give the task refuse: []")
+    return {}
 
 
-def _as_list(value: Any) -> list[Any]:
-    if isinstance(value, Mapping):
-        return [value]
-    return list(check_type_list(value)) if value else []
+def _loop_variables(task: Any, variables: Mapping[str, Any]) -> set[str]:
+    """Return the variables of all loops around a task, except of one whose items are the hosts of ``delegate_to``."""
+    names: set[str] = set()
+    for scope in (variables, *(parent.vars for parent in parents_of(task))):
+        item = scope.get("ansible_loop_var")
+        if item and not (task.delegate_to and scope.get(item) == task.delegate_to):
+            names.update([item, "ansible_loop", scope.get("ansible_index_var", item)])
+    return names
 
 
-def _name_of(entry: Any) -> str:
-    """Return what identifies an entry: a name, an address or a path."""
-    if not isinstance(entry, Mapping):
-        return str(entry)
-    metadata = entry.get("metadata")
-    if isinstance(metadata, Mapping) and metadata.get("name"):
-        return "/".join(str(metadata[key]) for key in ("namespace", "name") if metadata.get(key))
-    if isinstance(entry.get("items"), list):
-        return " ".join(map(_name_of, entry["items"]))
-    return str(entry.get("external") or entry.get("cidr"))
+def _words_in(task: Any, options: Collection[str], variables: Mapping[str, Any]) -> set[str]:
+    """Return the words in the templates of some options, also those of the variables that they use."""
+    source = task.get_ds() or {}
+    arguments = source.get(task.action)
+    # An option can also come from one template for all, or from elsewhere in the task.
+    elsewhere = [arguments, task.module_defaults, *(source.get(key) for key in ("args", "action", "local_action"))]
+    templates = [arguments[name] if isinstance(arguments, Mapping) and name in arguments else elsewhere
+                 for name in options]
+    return References().of([""], [{"": templates}, variables])

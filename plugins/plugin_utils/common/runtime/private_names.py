@@ -56,6 +56,11 @@ def inherited_tags(task: Any) -> list[Any]:
     return list(task._parent._get_parent_attribute("tags"))
 
 
+def parents_of(task: Any) -> list[Any]:
+    """Return the blocks and includes around a task, the innermost first."""
+    return [task._parent, *parents_of(task._parent)] if task._parent else []
+
+
 def hide_source(task: Any) -> None:
     """Keep Ansible from printing the lines that define a task when it fails."""
     task._ds = None

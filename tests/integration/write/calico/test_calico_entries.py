@@ -16,7 +16,6 @@ from fuzz.budget import sample_size
 from support.drivers.calico_agent import RECORDING, both_dataplanes, load_felix, recorded_objects
 from support.drivers.entries import OPTION, assert_has, flush, mapping, pool, single, task
 from support.harness.node import node
-from support.harness.playbooks import run_plays
 from support.readers.calico_nftables import blocks
 from support.samples.guarded import run
 
@@ -281,24 +280,3 @@ def test_absent_names_the_other_services(one, mode):
     assert one.module(services=services, state="absent", check=True)["warnings"] == []
     [warning] = one.module(services=services[:1], state="absent")["warnings"]
     assert "It also removes default/app2. " in warning
-
-
-@pytest.mark.play
-def test_loops_in_a_play(one, tmp_path):
-    block = {"metal.nodenet.service_loop_block": {"cidrs": ["{{ item }}"]}}
-    (tmp_path / "included.json").write_text(json.dumps([block]))
-    (tmp_path / "cluster.json").write_text(json.dumps({"kind": "List", "items": recorded_objects()}))
-    of_cluster = {"cluster": str(tmp_path / "cluster.json"), "node_name": "node1", "exclusive": False}
-    externals = ["198.51.100.10", "198.51.100.11"]
-    tasks = [{**block, "loop": ["10.1.0.0/16", "10.2.0.0/16"]},
-             {"ansible.builtin.include_tasks": str(tmp_path / "included.json"), "loop": ["10.3.0.0/16", "10.4.0.0/16"]},
-             {"metal.nodenet.service_loop_block": {"cidrs": ["{{ item[0] }}"], "families": ["{{ item[1] }}"]},
-              "loop": [["10.5.0.0/16", "ipv4"], ["fd5f::/119", "ipv6"]]},
-             {"metal.nodenet.floating_ip": {"mappings": [mapping("{{ item }}")], "exclusive": False},
-              "loop": externals},
-             {"metal.nodenet.floating_ip": {**of_cluster, "state": "{{ item }}"}, "loop": ["present", "absent"]}]
-    warnings = run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": one}).ok().flat
-    assert warnings.count("each item of this loop") == 2
-    assert "removes those for 10.1.0.0/16." in warnings
-    assert "removes those for 10.3.0.0/16." in warnings
-    assert_has(one, floating_ip, list(map(mapping, externals)))

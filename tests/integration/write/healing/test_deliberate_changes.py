@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The node agent does not undo a task silently: the task updates the last-applied configuration, or warns."""
+"""The node agent does not undo a task: the task updates the last-applied configuration, or fails."""
 
 from __future__ import annotations
 
@@ -39,7 +39,6 @@ CHANGES: dict[ModuleType, tuple[dict[str, Any], dict[str, Any]]] = {
     calico_host_ips: ({"addresses": [{"address": "192.0.2.11", "interface": "eth0"}]},
                       {"addresses": [{"address": "192.0.2.12", "interface": "eth0"}]}),
 }
-REMEDY = "Set remember: true"
 
 
 def run(agent: Agent, module: ModuleType, **options: Any) -> Result:
@@ -57,54 +56,68 @@ def warnings(agent: Agent, module: ModuleType, **options: Any) -> str:
 @pytest.mark.parametrize("state", ["absent", "present"])
 @pytest.mark.parametrize("module", CHANGES, ids=lambda module: module.__name__.rpartition(".")[2])
 @pytest.mark.sampled(every=21)
-def test_a_task_that_the_agent_would_undo_warns_and_its_remedy_works(agent: Agent, module: ModuleType, state: str,
-                                                                     dataplane: str) -> None:
+def test_a_task_without_remember_updates_what_the_node_has_stored(agent: Agent, module: ModuleType, state: str,
+                                                                  dataplane: str) -> None:
     stored, other = CHANGES[module]
     place = {"mode" if module is kube_nat_chains else "dataplane": dataplane}
     task = {"state": "absent"} if state == "absent" else {**other, **place}
     run(agent, module, **stored, **place, remember=True)
     files = agent.files()
-    # The third run changes no rule.
-    for check in (True, False, False):
-        assert REMEDY in warnings(agent, module, **task, check=check)
+    assert run(agent, module, **task, check=True)["remembered"]
     assert agent.files() == files
-    assert REMEDY not in warnings(agent, module, **task, remember=True)
+    assert run(agent, module, **task)["remembered"]
     assert "restored:" not in agent.ok("restore")
-    assert REMEDY not in warnings(agent, module, **task)
+    assert not run(agent, module, **task)["changed"]
 
 
 @pytest.mark.slow
-def test_a_task_with_the_stored_rules_does_not_warn(agent: Agent) -> None:
+def test_a_task_without_remember_stores_nothing_new(agent: Agent) -> None:
     run(agent, kube_nat_chains, **SERVICES, remember=True)
-    agent.node.exec("nft", "flush", "ruleset")
-    assert not warnings(agent, kube_nat_chains, **SERVICES, takeover=True)
-    assert not warnings(agent, floating_ip, state="absent")
+    run(agent, floating_ip, **FLOATING)
+    assert agent.status()["applied"] == ["kube_nat_chains"]
 
 
 @pytest.mark.slow
-def test_a_removal_after_a_flush_warns_although_it_changes_nothing(agent: Agent) -> None:
+def test_a_removal_after_a_flush_is_a_change_although_it_finds_no_rules(agent: Agent) -> None:
     run(agent, service_loop_block, **LOOPS, remember=True)
     agent.node.exec("nft", "flush", "ruleset")
-    for task in ({"state": "absent"}, {"cidrs": []}):
-        assert REMEDY in warnings(agent, service_loop_block, **task, check=True)
+    assert [run(agent, service_loop_block, state="absent", check=check)["changed"]
+            for check in (True, False, False)] == [True, True, False]
+    assert agent.status()["applied"] == []
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "switch"), [(kube_nat_chains, {"mode": "nftables"}),
                                                 (floating_ip, {"dataplane": "nftables"}),
                                                 (floating_ip, {"backend": "legacy"})])
-def test_a_switch_of_the_dataplane_warns(agent: Agent, module: ModuleType, switch: dict[str, str]) -> None:
+def test_a_switch_of_the_dataplane_is_stored(agent: Agent, module: ModuleType, switch: dict[str, str]) -> None:
     run(agent, module, **CHANGES[module][0], remember=True)
     agent.node.exec("nft", "flush", "ruleset")
-    assert REMEDY in warnings(agent, module, **CHANGES[module][0], **switch, check=True)
+    assert run(agent, module, **CHANGES[module][0], **switch)["remembered"]
+    assert "restored:" not in agent.ok("restore")
 
 
 @pytest.mark.slow
-def test_a_task_for_another_family_does_not_warn(agent: Agent) -> None:
+def test_a_task_for_another_family_leaves_what_is_stored(agent: Agent) -> None:
     run(agent, service_loop_block, **LOOPS, families=["ipv4"], remember=True)
+    files = agent.files()
     assert not warnings(agent, service_loop_block, cidrs=["fd60::/119"], families=["ipv6"])
     assert not warnings(agent, service_loop_block, state="absent", families=["ipv6"])
-    assert REMEDY in warnings(agent, service_loop_block, state="absent", families=["ipv4"])
+    assert agent.files() == files
+    assert run(agent, service_loop_block, state="absent", families=["ipv4"])["remembered"]
+
+
+def test_a_task_for_one_of_two_stored_families_fails_only_if_the_agent_would_undo_it(agent: Agent) -> None:
+    run(agent, service_loop_block, **LOOPS, remember=True)
+    before = agent.files(), everything(agent.node)
+    assert not run(agent, service_loop_block, **LOOPS, families=["ipv4"])["changed"]
+    task = {"cidrs": ["10.97.0.0/16"], "families": ["ipv4"]}
+    for check in (True, False):
+        result = agent.node.module(check, service_loop_block, state_dir=str(agent.folder), **task)
+        assert "the node agent would undo the task" in result["msg"]
+    assert (agent.files(), everything(agent.node)) == before
+    assert run(agent, service_loop_block, **task, exclusive=False)["remembered"]
+    assert "restored:" not in agent.ok("restore")
 
 
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
@@ -135,13 +148,11 @@ def test_under_a_guard_the_pending_configuration_counts_until_the_rollback(agent
     stored, other = CHANGES[floating_ip]
     run(agent, floating_ip, **stored, remember=True)
     agent.armed()
-    assert REMEDY in warnings(agent, floating_ip, **other, guard="run-1")
-    run(agent, floating_ip, **other, guard="run-1", remember=True)
-    assert not warnings(agent, floating_ip, **other, guard="run-1")
+    assert run(agent, floating_ip, **other, guard="run-1")["remembered"]
+    assert not run(agent, floating_ip, **other, guard="run-1")["changed"]
     assert "guarded run" in agent.install(state="forgotten")["kept_because"]
     assert agent.guard("rolled_back", "run-1")["changed"]
-    assert not warnings(agent, floating_ip, **stored)
-    assert REMEDY in warnings(agent, floating_ip, **other)
+    assert not run(agent, floating_ip, **stored)["changed"]
 
 
 @contextlib.contextmanager
@@ -157,7 +168,7 @@ def shown_as_following(agent: Agent) -> Iterator[None]:
 
 
 @pytest.mark.slow
-def test_a_task_that_follow_would_undo_warns(agent: Agent, tmp_path: Path) -> None:
+def test_a_removal_also_ends_what_follow_would_restore(agent: Agent, tmp_path: Path) -> None:
     def objects(endpoint: str) -> dict[str, Any]:
         path = tmp_path / f"{endpoint}.json"
         path.write_text(json.dumps(cluster([endpoint])))
@@ -166,8 +177,9 @@ def test_a_task_that_follow_would_undo_warns(agent: Agent, tmp_path: Path) -> No
     run(agent, kube_nat_chains, **objects("10.244.1.5"), remember=True)
     assert not warnings(agent, kube_nat_chains, **objects("10.244.1.6"), remember=True)
     with shown_as_following(agent):
-        assert "nodenet-follow restores" in warnings(agent, kube_nat_chains, state="absent", check=True)
         assert not warnings(agent, kube_nat_chains, **objects("10.244.1.6"), masquerade_all=True, remember=True)
+        assert run(agent, kube_nat_chains, state="absent")["remembered"]
+    assert agent.status()["applied"] == []
 
 
 @pytest.mark.slow

@@ -67,10 +67,10 @@ def test_the_option_hosts_replaces_nodes_in_the_file(nft_node: Node, tmp_path: P
 
 def test_the_option_pools_adds_to_pools_in_the_file(nft_node: Node, tmp_path: Path) -> None:
     path = cluster(tmp_path, [{**BGP, "spec": {"serviceClusterIPs": [{"cidr": "10.0.0.0/8"}]}}, POOL])
-    refused = nft_node.module(module=service_loop_block, cluster=path, strict=True)
+    refused = nft_node.module(module=service_loop_block, cluster=path, default_refusal={})
     assert "10.244.0.0/16" in refused["msg"]
     refused = nft_node.module(module=service_loop_block, cluster=cluster(tmp_path, [BGP]), pools=["10.100.0.0/16"],
-                              strict=True)
+                              default_refusal={})
     assert "10.100.0.0/16" in refused["msg"]
 
 

@@ -31,32 +31,30 @@ def bgp(cluster: list[str], external: list[str], balancer: list[str], name: str 
 
 
 @pytest.mark.slow
-def test_f100_overlap_with_a_pool_is_a_warning_or_with_strict_an_error(kube_node: Node) -> None:
+def test_f100_overlap_with_a_pool_is_refused_by_default_and_otherwise_a_warning(kube_node: Node) -> None:
     for pools in (["10.1.64.0/18"], [{"cidr": "10.1.64.0/18", "masquerade": True}]):
-        result = run(kube_node, "10.1.0.0/16", pools=pools)
-        assert [warning for warning in result["warnings"] if "10.1.0.0/16" in warning and "10.1.64.0/18" in warning]
-        assert blocked(kube_node) == ["10.1.0.0/16 DROP"]
+        run(kube_node, "10.96.0.0/12")
         before = everything(kube_node)
         for check in (True, False):
             refused = kube_node.module(check=check, module=service_loop_block, cidrs=["10.1.0.0/16", "10.96.0.0/12"],
-                                       pools=pools, strict=True)
+                                       pools=pools, default_refusal={})
             assert refused["failed"]
             assert "10.1.64.0/18" in refused["msg"]
         assert everything(kube_node) == before
+        result = run(kube_node, "10.1.0.0/16", pools=pools)
+        assert [warning for warning in result["warnings"] if "10.1.0.0/16" in warning and "10.1.64.0/18" in warning]
+        assert blocked(kube_node) == ["10.1.0.0/16 DROP"]
 
 
 @pytest.mark.slow
-def test_f100_overlap_with_an_address_of_the_node_is_a_warning_or_an_error(kube_node: Node) -> None:
+def test_f100_overlap_with_an_address_of_the_node_is_a_warning(kube_node: Node) -> None:
     for cidr, address in (("192.0.2.0/24", "192.0.2.11"), ("2001:db8::/64", "2001:db8::11")):
         result = run(kube_node, cidr)
         assert [warning for warning in result["warnings"] if cidr in warning and address in warning]
-        refused = kube_node.module(module=service_loop_block, cidrs=[cidr], strict=True)
-        assert refused["failed"]
-        assert address in refused["msg"]
 
 
 def test_f100_only_forward_leads_to_the_blocked_ranges(kube_node: Node) -> None:
-    result = run(kube_node, "10.96.0.0/12", "203.0.113.0/24", pools=["10.244.0.0/16"], strict=True)
+    result = run(kube_node, "10.96.0.0/12", "203.0.113.0/24", pools=["10.244.0.0/16"], default_refusal={})
     assert result["warnings"] == []
     assert rules(kube_node, "filter", "INPUT", "OUTPUT") == []
     assert len(rules(kube_node, "filter", "FORWARD")) == 1
@@ -108,4 +106,4 @@ def test_range_in_two_lists_is_one_rule_and_a_second_copy_no_difference(kube_nod
 def test_a_pool_for_load_balancers_may_be_advertised(kube_node: Node) -> None:
     pool = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "balancers"},
             "spec": {"cidr": "203.0.113.128/26", "allowedUses": ["LoadBalancer"]}}
-    assert not run(kube_node, "203.0.113.128/26", pools=[pool], strict=True).get("warnings")
+    assert not run(kube_node, "203.0.113.128/26", pools=[pool], default_refusal={}).get("warnings")

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import ServiceLoopOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import (
@@ -45,13 +44,12 @@ def test_f100_overlap_with_a_pool_is_a_warning() -> None:
     assert service_loops.desired_state(beside, ServiceLoopOptions(), IPV4, NETWORKS)[1] == []
 
 
-def test_f100_overlap_is_refused_with_strict() -> None:
-    found, _warnings = read_cidrs(["10.1.0.0/16", "192.0.2.0/24"])
+def test_f100_overlap_with_the_node_is_a_warning() -> None:
+    found, _warnings = read_cidrs(["192.0.2.0/24"])
     node = [parse_network("192.0.2.10/32")]
-    with pytest.raises(ValueError, match="10.1.0.0/16.*pool 10.1.64.0/18.*192.0.2.0/24.*node 192.0.2.10/32"):
-        service_loops.desired_state(found, ServiceLoopOptions(strict=True), IPV4, NETWORKS, node)
-    _state, warnings = service_loops.desired_state(found, ServiceLoopOptions(strict=True), IPV6, NETWORKS, node)
-    assert warnings == []
+    [warning] = service_loops.desired_state(found, ServiceLoopOptions(), IPV4, NETWORKS, node)[1]
+    assert "'192.0.2.0/24' overlaps an address of the node 192.0.2.10/32" in warning
+    assert service_loops.desired_state(found, ServiceLoopOptions(), IPV6, NETWORKS, node)[1] == []
 
 
 def test_f100_only_forward_leads_to_the_chain() -> None:

@@ -1,0 +1,112 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a user's task refuses unless it sets ``refuse``: to lock Ansible out, and to block the pods.
+
+A task replaces the earlier list of its module, so to remove an entry is never refused here. Pods are blocked by a new
+range in which the node drops packets, or by a floating IP that takes a pod's own address. Both are read from the rules
+without a trace, so the check costs little with any number of Services.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ..felix.address_names import BLOCKED_RANGES, FLOATING_IPS, shown_entries
+from ..kube_proxy.nftables.current import service_ranges
+from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.routes import MAIN_TABLE
+from ..netfilter.nftables.model import NftTable
+from ..node_state.parts.network import NETWORK, Network
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import RunPlan
+from ..reconcile.lockout import find_lockouts
+from ..reconcile.traffic import known_pods
+from ..trace.compare.pools import ALL_POOLS, MASQUERADED_POOLS, set_members
+from ..trace.compare.surroundings import Surroundings
+from ..trace.compare.traffic import RulesChange
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.ranges import Ranges, intersect, single, subtract, union
+from ..trace.model.values import network_ranges
+
+#: The sets with the pools of pods. The set of masqueraded pools can also have those of load balancers.
+_POD_POOLS = [name for name in ALL_POOLS if name not in MASQUERADED_POOLS]
+
+
+def refuse_harm(plan: RunPlan, context: RunContext) -> None:
+    """Raise ``NetfilterError`` if a plan locks Ansible out or blocks pods."""
+    if not context.node.is_live:
+        return
+    connection = (context.options.default_refusal or {}).get("connection")
+    with context.timer.phase("traffic"):
+        harms = find_lockouts(plan, context.node, connection)[1] if connection else []
+        for change in plan.rules_changes():
+            harms += [*_blocking_ranges(change, context), *_taken_pods(change, context)]
+    if harms:
+        raise NetfilterError(f"{harms[0]}. Nothing was written. If this is intended, give the task refuse: []")
+
+
+def _blocking_ranges(change: RulesChange, context: RunContext) -> Iterator[str]:
+    """Yield a message for each range that begins to block pods, or a host that they need."""
+    blocked_before = union(_blocked_ranges(change.before).values())
+    new_ranges = {text: rest for text, addresses in _blocked_ranges(change.after).items()
+                  if (rest := subtract(addresses, blocked_before))}
+    if not new_ranges:
+        return
+    # The node forwards no packet to its own addresses, and translates floating IPs before it drops.
+    exempt = union([change.after.local, *map(network_ranges, shown_entries(change.after)[FLOATING_IPS])])
+    in_use = _addresses_in_use(change.after, context, union(new_ranges.values()))
+    for text, addresses in new_ranges.items():
+        for name, used in in_use:
+            if lost := subtract(intersect(addresses, used), exempt):
+                address = change.after.address_text(lost[0])
+                yield f"the range {text} would block the pods: it has {name.format(address)}"
+                break
+
+
+def _blocked_ranges(rules: RuleSet) -> dict[str, Ranges]:
+    """Return the ranges of ``service_loop_block``, and those of kube-proxy's nftables mode."""
+    ranges = {text: network_ranges(text) for text in shown_entries(rules)[BLOCKED_RANGES]}
+    if isinstance(table := rules.tables.get(PROXY_TABLE), NftTable):
+        ranges.update({name.text: name.addresses for name in service_ranges([table])})
+    return ranges
+
+
+def _addresses_in_use(rules: RuleSet, context: RunContext, searched: Ranges) -> list[tuple[str, Ranges]]:
+    """Return the addresses of pods, and of the hosts that they need. Each name has ``{}`` for one of its addresses."""
+    network = context.node.read(NETWORK)
+    around = Surroundings.of(network, rules.family)
+    endpoints = union(single(address) for table, _chain, rule in rules.translations(searched)
+                      for address in rules.models[table].new_destinations(rule) if address is not None)
+    gateways = union(network_ranges(gateway) for route in around.all_routes if route.table == MAIN_TABLE
+                     for gateway, _interface in route.next_hops if gateway)
+    # A pool can also exist only for floating IPs, or to keep a network from being masqueraded.
+    signs_of_pods = union([around.own_pods, endpoints, *set_members([rules], MASQUERADED_POOLS)])
+    pools = [(text, addresses) for addresses, text in set_members([rules], _POD_POOLS).items()
+             if intersect(addresses, signs_of_pods)]
+    pools += [(text, known_pods(rules.family, [text]).pods) for text in context.pod_networks]
+    return [("the pod {}", around.own_pods), ("the endpoint {}", endpoints),
+            *((f"addresses of the pool {text}", addresses) for text, addresses in pools),
+            ("the network {} of a bridge", _on_bridges(network, around)), ("the gateway {}", gateways)]
+
+
+def _on_bridges(network: Network, around: Surroundings) -> Ranges:
+    """Return the networks of the node's inner bridges. Pods there have no routes of their own."""
+    bridges = {name for name, link in network.links.items() if link.kind == "bridge" and link.carrier is not False}
+    on_bridges = union(network_ranges(route.network) for route in around.all_routes
+                       if route.table == MAIN_TABLE and not route.network.endswith("/0")
+                       and any(name in bridges and not gateway for gateway, name in route.next_hops))
+    return subtract(on_bridges, around.networks)
+
+
+def _taken_pods(change: RulesChange, context: RunContext) -> Sequence[str]:
+    """Return a message for each new floating IP that is the address of a pod, as if its two addresses were swapped."""
+    before, after = (shown_entries(rules)[FLOATING_IPS] for rules in (change.before, change.after))
+    if after.keys() <= before.keys():
+        return []
+    pods = Surroundings.of(context.node.read(NETWORK), change.after.family).own_pods
+    # Felix gives a floating IP a route to its pod, so that it looks like a pod itself.
+    return [f"the floating IP {external} would block the pod that has this address, and lead to {internal} instead"
+            for external, internal in after.items() if external not in before
+            and intersect(network_ranges(external), pods) and not intersect(network_ranges(internal), pods)]
