@@ -186,16 +186,10 @@ argument_specs:
       calico_nat_service_loop_block_pools:
         description:
           - CIDRs or IPPool objects that must not be blocked, in addition to the
-            IPPool objects in O(calico_nat_cluster). The module warns if a blocked
-            range overlaps a pool, or fails with O(calico_nat_service_loop_block_strict=true).
+            IPPool objects in O(calico_nat_cluster). By default, a task refuses
+            a new range that overlaps one of them, see O(calico_nat_refuse).
         type: list
         elements: raw
-      calico_nat_service_loop_block_strict:
-        description:
-          - Fail if a blocked range overlaps one of the O(calico_nat_service_loop_block_pools)
-            or contains an address of the node. By default, the module only warns.
-        type: bool
-        default: false
       calico_nat_host_ips_addresses:
         description:
           - Local addresses of the node and their interfaces. By default, the module
@@ -364,6 +358,8 @@ argument_specs:
         description:
           - Save the options and the input in O(calico_nat_state_dir), so that the
             node agent can restore the rules after a reboot or a flush.
+          - If the node already has a saved configuration of this module, each task
+            updates it, also with V(false).
           - The default is C(node_remember).
         type: bool
       calico_nat_guard:
@@ -431,6 +427,9 @@ argument_specs:
           - Effects on new connections that a run must not have. For example, with
             V(losses) the task fails before it writes if connections would fail
             that could work before.
+          - By default, a task refuses only to take the address and port of Ansible's
+            connection, and to block the pods. A list replaces that default, and
+            V([]) refuses nothing.
           - The default is C(node_refuse).
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),

@@ -292,6 +292,8 @@ argument_specs:
         description:
           - Save the options and the input in O(kube_nat_state_dir), so that the
             node agent can restore the rules after a reboot or a flush.
+          - If the node already has a saved configuration of this module, each task
+            updates it, also with V(false).
           - The default is C(node_remember).
         type: bool
       kube_nat_guard:
@@ -318,6 +320,9 @@ argument_specs:
           - Effects on new connections that a run must not have. For example, with
             V(losses) the task fails before it writes if connections would fail
             that could work before.
+          - By default, a task refuses only to take the address and port of Ansible's
+            connection, and to block the pods. A list replaces that default, and
+            V([]) refuses nothing.
           - The default is C(node_refuse).
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
