@@ -11,6 +11,7 @@ from functools import cached_property
 from typing import Any
 
 from ..module_utils.expectations.trials.records import TrialPhase
+from ..module_utils.messages import printable
 from ..modules._change_step import DOCUMENTATION
 from ..plugin_utils.change.journal.entries import JournalStep
 from ..plugin_utils.change.journal.records import CheckPassed
@@ -21,6 +22,7 @@ from ..plugin_utils.change.look.modules import NodeModules
 from ..plugin_utils.change.role.entry import HostEntry
 from ..plugin_utils.change.role.judging import PlayHosts, join_unchanged, summarise
 from ..plugin_utils.change.role.looking import HostLook
+from ..plugin_utils.change.role.membership import is_left_out
 from ..plugin_utils.change.role.protections import free_strategy
 from ..plugin_utils.change.role.request import REQUEST, RoleRequest
 from ..plugin_utils.change.role.rollout import batches_result, begin_turn, end_batch, write_alone
@@ -31,6 +33,7 @@ from ..plugin_utils.change.write.runs import end_failed_attempt, note_failure
 from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
 from ..plugin_utils.change.write.undo import take_back, undo_write
 from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.node.membership import NO_NODE
 from ..plugin_utils.common.runtime.delegation import as_delegate
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.time_limit import set_timeout
@@ -55,7 +58,8 @@ class ActionModule(Step):
         # This process is a fork. A collection of garbage would copy all memory of the main process.
         gc.freeze()
         steps: dict[str, Callable[..., dict[str, Any]]] = {
-            "check_variables": self._check_variables, "look": self._look, "join": self._join,
+            "check_variables": self._check_variables, "find_node": self._find_node,
+            "look": self._look, "join": self._join,
             "summarise": self._summarise, "refuse": self._refuse,
             "batches": lambda: batches_result(self._record.review, self._hosts.batch),
             "begin": lambda: begin_turn(self._modules, self._entry().with_current_objects),
@@ -109,6 +113,11 @@ class ActionModule(Step):
         warn_about_unknown(self.variables.raw)
         check_variables(self.variables, self._task, self._loader)
         return {}
+
+    def _find_node(self) -> dict[str, Any]:
+        if is_left_out(self, self.variables.with_defaults(), {}):
+            return {"is_node": False, "warnings": [printable(f"{self.host}: {NO_NODE}")]}
+        return {"is_node": True}
 
     def _look(self) -> dict[str, Any]:
         warn_about_unknown(self.variables.raw)

@@ -49,6 +49,7 @@ from ..plugin_utils.common.cluster.reduce import ReducedFile, reduce_files
 from ..plugin_utils.common.cluster.sources import find_on_controller
 from ..plugin_utils.common.files import once_per_run
 from ..plugin_utils.common.node.mapped_pods import MappedPods
+from ..plugin_utils.common.node.membership import find_candidates
 from ..plugin_utils.common.report.pending import FINISHED
 from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
 from ..plugin_utils.common.runtime.python import run_on_node
@@ -209,11 +210,15 @@ class ActionModule(ActionBase):
             source = reduce_files(find_on_controller(self, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)
             request.clusters[source.sha256] = read_file(source.path)
             params.update(MappedPods(params, source.path).arguments())
-            params["node_candidates"] = node_candidates(source.path, params["node_name"], self._variables,
-                                                        not self._task.delegate_to)
+            params["node_candidates"] = self._candidates(source.path, params)
         request.modules[name] = {**params, "cluster": ",".join(paths or ()) or None,
                                  "cluster_sha256": source.sha256 if source else None}
         return source
+
+    def _candidates(self, cluster_file: str, params: dict[str, Any]) -> list[str]:
+        if self._task.delegate_to or params["saves"]:
+            return node_candidates(cluster_file, params["node_name"], self._variables, not self._task.delegate_to)
+        return find_candidates(self, self._variables, cluster_file, params["node_name"])
 
     def _ask(self, request: AuditRequest) -> AuditResponse:
         """Run the module on the node."""

@@ -167,7 +167,7 @@ def _with_effects(audited: ModuleAudit, comparison: Comparison, audits: Sequence
     compared = next((other.result for other in audits if other.module == "floating_ip"), None)
     findings = effect_findings(node, audited.diagnosis, compared, summary)
     if summary and NODE not in summary:
-        summary[NODE] = own_node_name(params.node_name or node.hostname(), params, comparison.objects or ())
+        summary[NODE] = own_node_name(node, params, comparison.objects or ())
     return audited._replace(of_entries=findings, summary=summary)
 
 
@@ -292,7 +292,7 @@ def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compare
     """Return the result for a state that the node matches. If there is none, return that for the nearest one."""
     is_proxy = comparison.module.has_services
     attempts = []
-    name = own_node_name(comparison.params.node_name or node.hostname(), comparison.params, comparison.objects)
+    name = own_node_name(node, comparison.params, comparison.objects)
     for others in window.other_objects(name if is_proxy else None):
         objects = [*others, *window.unchanged] if is_proxy else others
         attempts.append(comparison._replace(objects=objects).compare(node, window.changing))

@@ -64,7 +64,7 @@ def _contested_backend(options: ModuleOptions, node: NodeState, objects: Sequenc
     for _family, dumps in shared_families(node, options):
         if all(dump.has_chain(_CHAINS) for dump in dumps.values()):
             in_use = [name for name, dump in dumps.items() if dump.has_chain(("cali-PREROUTING", "cali-FORWARD"))]
-            node_name = own_node_name(options.node_name or node.hostname(), options, objects)
+            node_name = own_node_name(node, options, objects)
             return felix_backend(node, dumps, objects, node_name) or (in_use[0] if len(in_use) == 1 else "")
     return None
 

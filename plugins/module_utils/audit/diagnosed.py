@@ -45,7 +45,7 @@ def diagnose_node(comparison: Comparison, node: NodeState, compared: Compared, c
 def _without_services(comparison: Comparison, node: NodeState, changing: Collection[str],
                       summary: Summary | None) -> list[Finding]:
     given, objects = comparison.params, comparison.objects or ()
-    name = own_node_name(given.node_name or node.hostname(), given, objects)
+    name = own_node_name(node, given, objects)
     params = ProxyParams.from_some({"node_name": name, "families": given.families, "saves": given.saves,
                                     "layout": list(PROXY_VERSIONS)[-1]}, check_mode=True)
     cluster = read_cluster(objects, params.proxy_version)

@@ -113,7 +113,7 @@ def _lacking_calico_rules(comparison: Comparison, node: NodeState) -> str:
 def _may_use_nftables(options: CalicoOptions, objects: Sequence[Any], node: NodeState) -> bool:
     if "dataplane" not in options.unset:
         return options.nftables
-    name = own_node_name(options.node_name or node.hostname(), options, objects)
+    name = own_node_name(node, options, objects)
     mode = configured_mode(configuration_of(node, objects, name))
     return mode == "enabled" or (mode == "auto" and not has_chains(node, IPV4, PROXY_CHAINS))
 
@@ -170,7 +170,7 @@ def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedP
 
 def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState,
               ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster, summary: Summary) -> Iterator[Finding]:
-    name = own_node_name(given.node_name or node.hostname(), given, items)
+    name = own_node_name(node, given, items)
     if name not in cluster.nodes:
         yield NOT_DIAGNOSED.finding("delivery is not checked, because the addresses of the node and of its pods "
                                     "are unknown without its Node object")

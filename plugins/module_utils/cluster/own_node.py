@@ -4,7 +4,7 @@
 """Decides which Node of the cluster a host is.
 
 A host is the Node that has its name. Otherwise it is the one that the controller has found for the inventory's names
-of the host: the option ``node_candidates``.
+of the host: the option ``node_candidates``. A host that no option names is finally the Node whose address it has.
 """
 
 from __future__ import annotations
@@ -12,9 +12,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
+from ..messages import first_names
 from ..netfilter.errors import NetfilterError
+from ..node_state.parts.network import NETWORK
+from ..node_state.state import NodeState
 from ..reconcile.states import ModuleOptions
 from .input import cluster_objects
+from .node_addresses import NodeAddresses, fixed_addresses
 
 
 class OwnNode(NamedTuple):
@@ -27,7 +31,8 @@ class OwnNode(NamedTuple):
     objects: Sequence[Any] | None
 
 
-def find_own_node(name: str, options: ModuleOptions, objects: Sequence[Any] | None, warnings: list[str]) -> OwnNode:
+def find_own_node(name: str, options: ModuleOptions, objects: Sequence[Any] | None, warnings: list[str],
+                  node: NodeState | None = None) -> OwnNode:
     """Return the Node of the host that calls itself ``name``.
 
     Raises ``NetfilterError`` if several Nodes fit, and what ``cluster_objects`` raises.
@@ -37,20 +42,29 @@ def find_own_node(name: str, options: ModuleOptions, objects: Sequence[Any] | No
         return OwnNode(name, True, objects)
     objects = cluster_objects(options, objects, warnings)
     nodes = node_names(objects or ())
-    if not nodes or name in nodes:
+    if name in nodes or not (nodes or candidates):
         return OwnNode(name, True, objects)
+    if not candidates and node and name == node.hostname():
+        candidates = _nodes_by_address(objects or (), node)
     if len(candidates) > 1:
-        raise NetfilterError(f"node_name: the inventory's name and address of this host fit several Nodes: "
-                             f"{', '.join(candidates)}. Set node_name to the right one")
+        raise NetfilterError(f"node_name: the names and addresses of this host fit several Nodes: "
+                             f"{first_names(candidates)}. Set node_name to the right one")
     if candidates:
         return OwnNode(candidates[0], True, objects)
     return OwnNode(name, False, objects)
 
 
-def own_node_name(name: str, options: ModuleOptions, objects: Sequence[Any] | None) -> str:
-    """Return the name that :func:`find_own_node` finds; ``name`` if that fails, which the comparison reports."""
+def _nodes_by_address(objects: Sequence[Any], node: NodeState) -> list[str]:
+    known = NodeAddresses(objects)
+    # The links come with all routes, so they take longer to read.
+    return known.nodes_with(node.addresses()) and known.nodes_with(fixed_addresses(node.read(NETWORK).links))
+
+
+def own_node_name(node: NodeState, options: ModuleOptions, objects: Sequence[Any] | None) -> str:
+    """Return the name that :func:`find_own_node` finds; the host's own if that fails, which the comparison reports."""
+    name = options.node_name or node.hostname()
     try:
-        return find_own_node(name, options, objects, []).name
+        return find_own_node(name, options, objects, [], node).name
     except (NetfilterError, ValueError):
         return name
 

@@ -22,7 +22,7 @@ _SHOWN = 3
 #: Kubernetes allows no longer names. Comparing long texts takes long.
 _NAME_LENGTH = 253
 UNKNOWN_NODE = Code("unknown-node", ERROR, "the cluster has no Node of this name",
-                    "Set node_name to the name of this node in the cluster")
+                    "Set node_name to the name of this node in the cluster. Leave other hosts out with nodenet_hosts")
 NODE_AS_EXTERNAL_IP = Code(
     "node-as-external-ip", NOTE, "a Service has the address of a node in `externalIPs`, and gets its port there",
     "Remove the address from the Service, unless that is intended")

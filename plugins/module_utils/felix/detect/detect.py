@@ -75,7 +75,7 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
     objects = cluster_objects(options, objects, warnings)
     node_name = node_name_of(options.node_name or Configuration(local, warnings).read("felixhostname").value
                              or node.hostname())
-    node_name, is_node, objects = find_own_node(node_name, options, objects, warnings)
+    node_name, is_node, objects = find_own_node(node_name, options, objects, warnings, node)
     known_objects = objects or ()
     configuration = Configuration([*local, *of_cluster(known_objects, node_name, warnings)], warnings)
 

@@ -43,7 +43,7 @@ def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         return None
     warnings: list[str] = []
     objects = cluster_objects(params, objects, warnings)
-    node_name = find_own_node(node_name_of(params.node_name), params, objects, warnings).name
+    node_name = find_own_node(node_name_of(params.node_name), params, objects, warnings, node).name
     params = replace(params, mode=IPVS, layout=layout_of(params.layout), node_name=node_name)
     servers = node.virtual_servers()
     if servers is None and params.saves:

@@ -15,6 +15,7 @@ from ...common.runtime.task_result import masked
 
 CHANGED = "changed"
 UNCHANGED = "unchanged"
+SKIPPED = "skipped"
 ROLLED_BACK = "rolled back"
 RULES_LEFT = "rules left"
 UNCONFIRMED = "unconfirmed"
@@ -23,10 +24,10 @@ FAILED = "failed"
 UNREACHABLE = "unreachable"
 INTERRUPTED = "interrupted"
 NOT_REACHED = "not reached"
-_ORDER = (CHANGED, UNCHANGED, ROLLED_BACK, RULES_LEFT, UNCONFIRMED, REFUSED, FAILED, UNREACHABLE, INTERRUPTED,
-          NOT_REACHED)
-#: After these, a node has the state that a write or a removal asks for.
-DESIRED = (CHANGED, UNCHANGED)
+_ORDER = (CHANGED, UNCHANGED, SKIPPED, ROLLED_BACK, RULES_LEFT, UNCONFIRMED, REFUSED, FAILED, UNREACHABLE,
+          INTERRUPTED, NOT_REACHED)
+#: After these, a node has the state that a write or a removal asks for. A host that is no Node needs none.
+DESIRED = (CHANGED, UNCHANGED, SKIPPED)
 #: After these, the same command can go on where this one has stopped.
 UNFINISHED = (FAILED, UNREACHABLE, INTERRUPTED)
 _MAX_NODES_WIDTH = 30

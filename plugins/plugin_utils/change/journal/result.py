@@ -53,7 +53,8 @@ class CommandResult:
     def is_complete(self) -> bool:
         """Whether the command has ended, and has done all its work."""
         done = outcomes.DESIRED if self.begin.command in WRITES else (*outcomes.DESIRED, outcomes.ROLLED_BACK)
-        return self.is_ended and not self.reason and all(outcome.result in done for outcome in self.outcomes.values())
+        results = {outcome.result for outcome in self.outcomes.values()}
+        return self.is_ended and not self.reason and results <= {*done} and results != {outcomes.SKIPPED}
 
     def run_ids(self) -> list[str]:
         """Return the runs that some node may know, the oldest first."""

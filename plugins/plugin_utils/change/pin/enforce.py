@@ -83,6 +83,10 @@ class EnforcedPlan:
         """When the plan was made."""
         return self._plan.get("created")
 
+    def has_host(self, host: str) -> bool:
+        """Return whether the plan has the modules of a host."""
+        return bool(self._plan["hosts"].get(host))
+
     def input_problem(self, snapshot: Mapping[str, Any]) -> str:
         """Compare the result of ``cluster_snapshot`` with the input of the plan."""
         path = snapshot.get("path", "")
@@ -139,7 +143,7 @@ class EnforcedPlan:
 
         ``is_only_use``: no other role of the command can write the modules that are missing.
         """
-        if not self._plan["hosts"].get(host):
+        if not self.has_host(host):
             return f"this node is not in {self._name}, or could not be planned"
         problems = {name: list(self._differences(host, name, results[name], modules)) for name in results}
         entries: list[str] = []

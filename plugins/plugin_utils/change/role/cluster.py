@@ -39,7 +39,6 @@ class ClusterFacts(NamedTuple):
     """What the controller needs to know about the objects of a cluster."""
 
     services: int = 0
-    has_nodes: bool = False
     has_calico: bool = False
     #: A message for each pair of networks that must not overlap.
     overlaps: Sequence[str] = ()
@@ -54,7 +53,7 @@ class ClusterFacts(NamedTuple):
             # The modules report an invalid network that they use.
             with suppress(ClusterFileError):
                 overlaps = find_overlaps(read_ranges(items, (), ()))
-            return cls(kinds.count("Service"), "Node" in kinds, has_calico(items), overlaps)
+            return cls(kinds.count("Service"), has_calico(items), overlaps)
 
         path = file.path if file else ""
         return once_per_run(C.DEFAULT_LOCAL_TMP, "facts", [path], read) if path else cls()
@@ -67,12 +66,13 @@ def reads_node_cluster(variables: Variables, modules: Iterable[str]) -> bool:
                for name in names)
 
 
-def read_snapshot(action: Any, variables: Variables, window: Window, folder: str, occasion: str) -> Mapping[str, Any]:
+def read_snapshot(action: Any, variables: Variables, window: Window | None, folder: str,
+                  occasion: str) -> Mapping[str, Any]:
     """Return the result of ``cluster_snapshot``; an empty one if the modules read ``node_cluster`` as it is.
 
     Hosts with the same source share one reading for each ``occasion``. Raises ``AnsibleActionFail``.
     """
-    if window.has_planned_input and window.plan:
+    if window and window.has_planned_input and window.plan:
         if window.plan.has_snapshot:
             return {"path": window.plan.snapshot, "source": window.plan.snapshot}
         Display().warning("nodenet_planned_input is ignored, because the hosts of the plan did not share one cluster")

@@ -6,15 +6,11 @@
 from __future__ import annotations
 
 import atexit
-import os
-import shutil
-import sys
 import traceback
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from typing import Any, NoReturn
+from typing import Any
 
-import ansible.constants as C
 from ansible import context
 from ansible.utils.display import Display
 
@@ -22,6 +18,7 @@ from ...common.host_notes import HostNotes
 from ...common.node.role_task import take_notes
 from ...common.report.output import print_report, show_report
 from ...common.runtime.awx import passes_on_statistics
+from ...common.runtime.failed_exit import exit_with_error
 from ...common.runtime.running_playbook import RunState, add_last_statistics
 from ..journal.entries import all_entries, current_entries
 from ..journal.permission import JournalBatch, stop_of, untold_refusal
@@ -39,8 +36,6 @@ from ..write.result import EARLIER_ENDS, finish_result, result_statistics
 from .plan import save_review
 from .uses import RecordedUse, UseReview, review_uses
 
-#: Ansible's exit code if a task has failed.
-_FAILED = 2
 #: Ansible imports this file in its main process. At the end of the run, the stack no longer has this state.
 RUN = RunState()
 #: The hosts on which a check enforces a plan, and so makes none.
@@ -209,17 +204,6 @@ def finish_command() -> None:
             show_report(list(last.stranded), red=last.stranded)
     except BaseException:
         # Python would print it, and keep the exit code. Ctrl-C must not pass a review either.
-        _exit_with_error(f"The review could not be finished:\n{traceback.format_exc()}")
+        exit_with_error(f"The review could not be finished:\n{traceback.format_exc()}")
     if is_refused:
-        _exit_with_error(STOPPED)
-
-
-def _exit_with_error(message: str) -> NoReturn:
-    """Python ignores ``SystemExit`` in the functions that run at its exit."""
-    try:
-        Display().error(message)
-        shutil.rmtree(C.DEFAULT_LOCAL_TMP, ignore_errors=True)
-        sys.stdout.flush()
-        sys.stderr.flush()
-    finally:
-        os._exit(_FAILED)
+        exit_with_error(STOPPED)

@@ -1,10 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the Nodes that an inventory's names of a host fit: the modules' option ``node_candidates``."""
+"""Finds the Nodes that a host's names and addresses fit: the modules' option ``node_candidates``."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
@@ -12,9 +13,14 @@ from typing import Any, NamedTuple
 
 import ansible.constants as C
 
+from ....module_utils.cluster.node_addresses import NodeAddresses
 from ..files import once_per_run
+from ..host_notes import HostNotes
 from ..variables.settings import Variables
 from .file import load_items, no_garbage_collection
+
+#: The result of the command ``identity``, for the hosts that the inventory alone does not identify.
+IDENTITIES = HostNotes("identities")
 
 
 class InventoryHost(NamedTuple):
@@ -31,7 +37,9 @@ class NodeIndex:
     """The Nodes of a cluster by their names and addresses."""
 
     def __init__(self, items: Iterable[Any]) -> None:
+        items = list(items)
         self.names: set[str] = set()
+        self._addresses = NodeAddresses(items)
         self._by_address: dict[str, set[str]] = {}
         self._by_short_name: dict[str, set[str]] = {}
         for item in items:
@@ -55,6 +63,12 @@ class NodeIndex:
             return []
         return sorted(set.intersection(*matches) or set.union(*matches))
 
+    def of_machine(self, host: InventoryHost, hostname: str, addresses: Sequence[str]) -> list[str]:
+        """Return the Nodes that the machine of a host fits. An address takes no Node from the host of that name."""
+        if hostname in self.names:
+            return [hostname]
+        return [node for node in self._addresses.nodes_with(addresses) if not _is_other_host(node, host)]
+
     def only_node(self, host: InventoryHost, text: str) -> str:
         """Return the Node that one name or address of a host fits; empty if none does, or several do."""
         nodes = self._fitting(_canonical(text), host) if _canonical(text) else set()
@@ -68,8 +82,16 @@ class NodeIndex:
             return self._by_address.get(text, set())
         # A domain may be added or left out, unless another host of the inventory fits the Node as well.
         nodes = [node for node in self._by_short_name.get(text.partition(".")[0], ()) if _is_same_name(node, text)]
-        return {node for node in nodes
-                if not any(_is_same_name(node, other.lower()) for other in host.inventory if other != host.name)}
+        return {node for node in nodes if not _is_other_host(node, host)}
+
+
+def _is_other_host(node: str, host: InventoryHost) -> bool:
+    return any(_is_same_name(node, other.lower()) for other in host.inventory if other != host.name)
+
+
+def is_decision(node_name: object, host: str) -> bool:
+    """Return whether the option ends the search. Many inventories set it to ``inventory_hostname``, which does not."""
+    return bool(node_name) and str(node_name).lower() != host.lower()
 
 
 def node_candidates(cluster_file: str, node_name: object, variables: Variables, is_own_host: bool = True) -> list[str]:
@@ -82,13 +104,16 @@ def node_candidates(cluster_file: str, node_name: object, variables: Variables, 
     given, host = str(node_name or ""), str(variables.raw["inventory_hostname"])
     if given in index.names:
         return [given]
-    # Many inventories set node_name to inventory_hostname. Any other value is a decision.
-    if given and given.lower() != host.lower():
+    if is_decision(given, host):
         return []
     if not given and not is_own_host:
         return []
     address = str(variables.get("ansible_host") or "")
-    return index.candidates(InventoryHost(host, address, (variables.raw.get("groups") or {}).get("all", ())))
+    named = InventoryHost(host, address, (variables.raw.get("groups") or {}).get("all", ()))
+    candidates = index.candidates(named)
+    if not candidates and is_own_host and (identity := IDENTITIES.get(host)):
+        return index.of_machine(named, *json.loads(identity))
+    return candidates
 
 
 def node_index(cluster_file: str) -> NodeIndex:

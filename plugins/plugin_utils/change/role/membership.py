@@ -1,0 +1,66 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the hosts that a use of a role leaves out, because they are no Nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import ansible.constants as C
+from ansible.errors import AnsibleActionFail
+from ansible.utils.display import Display
+
+from ...common.node.membership import lacks_node, note_host
+from ...common.node.rule_request import module_cluster
+from ...common.runtime.time_limit import NodeTimeout, set_timeout
+from ...common.variables.kubespray import kubespray_node_name
+from ...common.variables.settings import KUBE_PROXY, Options, Variables, cluster_option
+from .cluster import read_snapshot
+
+_NAMES = ("kube_nat_node_name", "calico_nat_node_name", "node_name")
+
+
+def is_left_out(action: Any, variables: Variables, modules: Mapping[str, Options]) -> bool:
+    """Return whether the host of a task gets nothing, and note that. Raises ``AnsibleError`` and ``ValueError``.
+
+    ``modules``: the options of those that the use runs. Without any, the variables name the export.
+    """
+    set_timeout(action, str(variables.raw["inventory_hostname"]), NodeTimeout.of(variables, 0, has_guard=False))
+    if modules:
+        is_left = any(_gets_nothing(action, variables, options) for options in modules.values())
+    else:
+        is_left = _gets_nothing_without_modules(action, variables)
+    note_host(str(variables.raw["inventory_hostname"]), is_left)
+    return is_left
+
+
+def _gets_nothing(action: Any, variables: Variables, options: Options) -> bool:
+    return lacks_node(action, variables, options) and not _is_named(variables, options)
+
+
+def _gets_nothing_without_modules(action: Any, variables: Variables) -> bool:
+    """Such a use can prepare machines before their cluster exists, so it goes on if there is no export yet."""
+    variable = next(filter(variables.read, _NAMES), _NAMES[-1])
+    options = Options({"node_name": variables.read(variable) or kubespray_node_name(variables.get)},
+                      {"node_name": variable})
+    if _is_named(variables, options):
+        return False
+    try:
+        if snapshot := read_snapshot(action, variables, None, C.DEFAULT_LOCAL_TMP, "Nodes"):
+            variables = variables.with_values({"node_cluster": [snapshot["path"]]})
+        options.values["cluster"] = cluster_option(KUBE_PROXY, variables)
+        module_cluster(action, variables, options)
+    except AnsibleActionFail as error:
+        Display().warning(f"All hosts count as Nodes, because the cluster cannot be read: {error.message}")
+        return False
+    return lacks_node(action, variables, options)
+
+
+def _is_named(variables: Variables, options: Options) -> bool:
+    """Return whether the user has named this host. A template that repeats each host's own name says nothing."""
+    name, host = str(options.values.get("node_name") or "").lower(), str(variables.raw["inventory_hostname"]).lower()
+    if name not in (host, host.partition(".")[0]):
+        return bool(name)
+    return str(variables.raw.get(options.variables.get("node_name", ""))).lower() == name
