@@ -39,6 +39,7 @@ class ClusterFacts(NamedTuple):
     """What the controller needs to know about the objects of a cluster."""
 
     services: int = 0
+    has_nodes: bool = False
     has_calico: bool = False
     #: A message for each pair of networks that must not overlap.
     overlaps: Sequence[str] = ()
@@ -53,7 +54,7 @@ class ClusterFacts(NamedTuple):
             # The modules report an invalid network that they use.
             with suppress(ClusterFileError):
                 overlaps = find_overlaps(read_ranges(items, (), ()))
-            return cls(kinds.count("Service"), has_calico(items), overlaps)
+            return cls(kinds.count("Service"), "Node" in kinds, has_calico(items), overlaps)
 
         path = file.path if file else ""
         return once_per_run(C.DEFAULT_LOCAL_TMP, "facts", [path], read) if path else cls()
