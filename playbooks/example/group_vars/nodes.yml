@@ -8,10 +8,8 @@ ansible_ssh_common_args: -o ServerAliveInterval=5 -o ServerAliveCountMax=3
 # Name of the node in the cluster. A host that has the Node's FQDN or address finds it, too.
 node_name: "{{ inventory_hostname }}"
 
-# The version and the options of kube-proxy are detected on each node. Set them for nodes that never had kube-proxy:
+# The version and the options of kube-proxy are detected. Set one only to change it:
 # kube_nat_layout: "1.37"
-# kube_nat_detect_local:
-#   mode: node_cidr
 
 # In a cluster with Calico, also manage masquerading, service loops and host IPs, but no floating IPs. verify.yml finds
 # out by itself whether the cluster has Calico.

@@ -17,7 +17,15 @@ class Origin(str, Enum):
     LAST_APPLIED = "last-applied configuration"
     EARLIER_RUN = "earlier run"
     RULES = "rules on the node"
+    #: These three are derived from the addresses of endpoints.
+    POOLS = "IP pools"
+    POD_CIDRS = "podCIDRs of the Nodes"
+    CALICO = "Calico's interfaces"
     DEFAULT = "default"
 
     def __str__(self) -> str:
         return str(self.value)
+
+
+#: The origins of values that stand in for kube-proxy's own. Its ConfigMap replaces them.
+DERIVED = (Origin.POOLS, Origin.POD_CIDRS, Origin.CALICO)

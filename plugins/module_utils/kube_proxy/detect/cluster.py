@@ -17,6 +17,7 @@ from ...reconcile.origin import Origin
 from ..options import IPTABLES
 from ..versions import PROXY_VERSIONS
 from .configuration import gates_in_configuration, options_in_configuration
+from .pod_networks import pod_cidrs_of
 from .sources import Source, source_with_version
 
 
@@ -41,7 +42,6 @@ def read_clues(objects: Sequence[Any], node_name: str, warnings: list[str]) -> C
             node = item
         elif is_proxy_config(item):
             configuration = _configuration_in(item, warnings)
-    pod_cidrs = value_at(node, "spec", "podCIDRs") or [value_at(node, "spec", "podCIDR")]
     info = value_at(node, "status", "nodeInfo")
     version = str(value_at(info, "kubeProxyVersion") or value_at(info, "kubeletVersion") or "")
     of_node = source_with_version(Origin.NODE_OBJECT, version, warnings)
@@ -49,7 +49,7 @@ def read_clues(objects: Sequence[Any], node_name: str, warnings: list[str]) -> C
         configuration,
         # A node without rules must not get the faults of an early patch release because of its kubelet.
         of_node._replace(versions=[PROXY_VERSIONS[name].minor for name in of_node.versions]),
-        [cidr for cidr in pod_cidrs if cidr] if isinstance(pod_cidrs, list) else (),
+        pod_cidrs_of(node),
         [ip for ip in node_addresses([node], node_name) if family_of(ip) and not is_loopback(parse_address(ip))])
 
 

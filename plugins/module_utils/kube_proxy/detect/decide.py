@@ -16,7 +16,8 @@ case  condition                                                   value
 2     the ConfigMap has the option, and may replace case 3 or 4   that of the ConfigMap
 3     the option has an author that did not guess                 that of the author
 4     the option has no author, and the rules show it             that of the rules
-5     otherwise                                                   the default
+5     ``detect_local``, unless kube-proxy's rules have none       see ``pod_networks.py``
+6     otherwise                                                   the default
 ====  ==========================================================  ====================================================
 
 The ConfigMap replaces the value of case 3 or 4 as follows. If it does not, a warning names both, except in case c.
@@ -49,7 +50,7 @@ m     otherwise                                                   the value
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -59,10 +60,10 @@ from ..modes import mode_named
 from .cluster import ClusterClues
 from .node_ports import NODE_PORTS, NodePorts
 from .past_runs import Known, PastRun
+from .pod_networks import NODE_CIDR, PodNetworks
 from .sources import DEFAULTS, LAYOUT, conflict
 
-_DETECT_LOCAL = "detect_local"
-_NODE_CIDR: dict[str, Any] = {"mode": "node_cidr", "cidrs": [], "interface": None}
+DETECT_LOCAL = "detect_local"
 _ADVICE = (f"No source tells which networks kube-proxy had. Set {NODE_PORTS}, or add the ConfigMap "
            "kube-system/kube-proxy to the cluster")
 
@@ -105,6 +106,8 @@ class Clues:
     running: Mapping[str, Any] = field(default_factory=dict)
     #: A kube-proxy runs, whether or not it answers. So the rules are its own.
     has_proxy: bool = False
+    #: Reads the networks of pods. None if the run has not read the cluster, or if its task sets ``detect_local``.
+    pod_networks: Callable[[], PodNetworks] | None = None
 
     def decide(self, name: str) -> Decision:
         """Return the value of one of the options in ``DEFAULTS``."""
@@ -115,7 +118,9 @@ class Clues:
         if name in self.cluster.options and self._takes_configuration(name, kept, author):  # Case 2.
             configured = Known(self.cluster.options[name], Origin.PROXY_CONFIG)
             return Decision(configured, self._source(name, configured, author))
-        if kept is None:  # Case 5.
+        if kept is None and name == DETECT_LOCAL and (derived := self._derived_pod_networks(author)):  # Case 5.
+            return Decision(derived, derived.origin)
+        if kept is None:  # Case 6.
             default = Known(DEFAULTS[name], Origin.DEFAULT)
             return Decision(default, self._source(name, default, author), self._warning_about_reset(name, author))
         source = self._source(name, kept, author)
@@ -152,7 +157,7 @@ class Clues:
 
     def _overrules_drift(self, name: str, run: PastRun) -> bool:
         """Return whether the last-applied configuration wins against rules that differ. It never lifts a limit."""
-        if run.place is not Origin.LAST_APPLIED or name in run.given or run.is_guess(name):
+        if run.place is not Origin.LAST_APPLIED or name in run.given or (run.is_guess(name) and not run.derived(name)):
             return False
         if name != NODE_PORTS or self.evidence.node_ports is None:
             return True
@@ -168,6 +173,21 @@ class Clues:
         if author.is_guess(name):
             return None
         return author.options[name]  # Case 3.
+
+    def _derived_pod_networks(self, author: PastRun | None) -> Known | None:
+        """Return ``detect_local`` for a node on which nothing shows it; None if it stays without one."""
+        last = author.derived(DETECT_LOCAL) if author else None
+        if self.pod_networks is None:
+            return last
+        # In nftables mode and with masquerade_all, no rule shows that kube-proxy had none. The other options tell
+        # whether the node has got its first rules from kube-proxy.
+        if last is None and any(self.decide(name).known.origin is Origin.RULES for name in DEFAULTS
+                                if name != DETECT_LOCAL):
+            return None
+        if last and last.value == NODE_CIDR and not self.cluster.pod_cidrs and self.evidence.options.get(DETECT_LOCAL):
+            # The cluster file has lost the Node.
+            last = last._replace(value=self.evidence.options[DETECT_LOCAL])
+        return self.pod_networks().detect_local(last)
 
     def _takes_configuration(self, name: str, kept: Known | None, author: PastRun | None) -> bool:
         """Return whether the value of the ConfigMap replaces what the rules or an earlier run tell."""
@@ -224,8 +244,8 @@ class Clues:
         if not self._shows(name):
             return None
         value, pod_cidrs = self.evidence.options[name], self.cluster.pod_cidrs
-        if name == _DETECT_LOCAL and pod_cidrs and _gives(name, _NODE_CIDR, value, pod_cidrs):
-            value = _NODE_CIDR
+        if name == DETECT_LOCAL and pod_cidrs and _gives(name, NODE_CIDR, value, pod_cidrs):
+            value = NODE_CIDR
         return Known(value, Origin.RULES)
 
     def _source(self, name: str, known: Known, author: PastRun | None) -> Origin:
@@ -278,12 +298,12 @@ def _with_advice(doubt: str) -> str:
 
 def _gives(name: str, value: Any, shown: Any, pod_cidrs: Sequence[Any]) -> bool:
     """Return whether a value gives rules that show ``shown``. They have the CIDRs only of families with Services."""
-    if name != _DETECT_LOCAL or not value or not shown:
+    if name != DETECT_LOCAL or not value or not shown:
         return bool(value == shown)
     if not shown["cidrs"]:
         return (value["mode"], value["interface"]) == (shown["mode"], shown["interface"])
     cidrs = value["cidrs"] or ()
-    if value["mode"] == _NODE_CIDR["mode"] and not cidrs:
+    if value["mode"] == NODE_CIDR["mode"] and not cidrs:
         cidrs = pod_cidrs or shown["cidrs"]
     try:
         return {parse_network(cidr).text for cidr in shown["cidrs"]} <= {

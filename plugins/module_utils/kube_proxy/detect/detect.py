@@ -11,9 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
-from ...cluster.input import cluster_objects, node_name_of
+from ...cluster.input import cluster_objects, node_name_of, with_inline_services
 from ...cluster.own_node import find_own_node
 from ...finding import WARNING, Code
 from ...netfilter.kernel.programs import PROXY_PROGRAMS
@@ -28,13 +29,14 @@ from ..modes import DEFAULT_MODE, WRITABLE_MODES, mode_named, mode_of_rules
 from ..options import MODES, PRIMARY
 from ..versions import PROXY_VERSIONS
 from .cluster import ClusterClues, configured_mode, node_addresses, read_clues
-from .decide import Clues, Evidence
+from .decide import DETECT_LOCAL, Clues, Evidence
 from .evidence import evidence_in, read_evidence
 from .gates import has_applied_cluster, with_gates
 from .localhost import detect_gate
 from .newer import with_newer_version
 from .node_ports import NODE_PORTS
 from .past_runs import Known, PastRun, past_runs
+from .pod_networks import PodNetworks
 from .running import RunningProxy, ask_proxy
 from .sources import DEFAULTS, LAYOUT, Source, decide_layout, layout_of, open_options, source_with_version
 
@@ -109,9 +111,17 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
     elif not is_told:
         objects = cluster_objects(params, objects, warnings)
         clues = replace(clues, cluster=read_clues(objects or (), node_name_of(params.node_name), warnings))
+        if DETECT_LOCAL in params.unset:
+            clues = replace(clues, pod_networks=partial(_pod_networks, params, context, objects or ()))
     versions += _version_sources(clues)
     detection = _decide(replace(params, mode=clues.mode), clues, versions, objects, warnings)
     return _with_mode(with_newer_version(detection, versions, node, is_managed=bool(earlier.params)), origin)
+
+
+def _pod_networks(params: ProxyParams, context: RunContext, objects: Sequence[Any]) -> PodNetworks:
+    interfaces = context.node.interfaces() if params.state == "present" else ()
+    return PodNetworks(with_inline_services(objects, None, params.endpoint_slices), node_name_of(params.node_name),
+                       (), interfaces)
 
 
 def _is_told(params: ProxyParams, of_proxy: Sequence[Source]) -> bool:

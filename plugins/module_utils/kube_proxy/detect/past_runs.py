@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...reconcile.definition import EarlierRuns
-from ...reconcile.origin import Origin
+from ...reconcile.origin import DERIVED, Origin
 from ...stored.version_5 import option_origins
 
 ORIGINS = "origins"
@@ -46,8 +46,13 @@ class PastRun(NamedTuple):
         return self.given[name] if name in self.given else self.options[name].value
 
     def is_guess(self, name: str) -> bool:
-        """Return whether the node has only the default if no task sets the option."""
-        return name not in self.options or self.options[name].origin is Origin.DEFAULT
+        """Return whether the node has only the default or a derived value if no task sets the option."""
+        return name not in self.options or self.options[name].origin in (Origin.DEFAULT, *DERIVED)
+
+    def derived(self, name: str) -> Known | None:
+        """Return the value that the run has derived; None if it has another origin."""
+        known = self.options.get(name)
+        return known if known and known.origin in DERIVED else None
 
     def to_json(self) -> dict[str, Any]:
         """Return what is stored."""

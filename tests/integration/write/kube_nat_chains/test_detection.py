@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import write_runtime_file
 from support.fakes.programs import kube_proxy, running
 from support.harness.node import Node, Result
 from support.samples.builders import NEWEST, endpoint_slice, kubernetes_node, service
@@ -207,3 +208,36 @@ def test_a_former_address_in_the_rules_does_not_overrule_the_cluster(
     assert ("198.51.100.11" in nft_node.exec("nft", "list ruleset")) == follows
     assert ("but the ConfigMap kube-proxy has []" in str(result["warnings"])) == (configured == [] and not follows)
     assert not nft_node.module(**options)["changed"]
+
+
+def export_with_pod_cidrs(path: Path, *addresses: str, has_node: bool = True) -> dict[str, Any]:
+    """Return the options for a cluster whose endpoints are on the node."""
+    node = {**kubernetes_node("n1"), "spec": {"podCIDRs": ["10.244.1.0/24"]}}
+    endpoints = {**endpoint_slice(), "endpoints": [{"addresses": [ip], "nodeName": "n1"} for ip in addresses]}
+    path.write_text(json.dumps({"kind": "List", "items": [service(), endpoints, *([node] if has_node else [])]}))
+    return {"cluster": str(path), "remote_src": True, "node_name": "n1"}
+
+
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_pods_are_recognised_as_soon_as_endpoints_show_their_network(nft_node: Node, tmp_path: Path, mode: str) -> None:
+    path = tmp_path / "cluster.json"
+    assert values(nft_node.module(**export_with_pod_cidrs(path), mode=mode))["detect_local"] is None
+    result = nft_node.module(**export_with_pod_cidrs(path, "10.244.1.5"), mode=mode)
+    assert result["detected"]["detect_local"]["source"] == "podCIDRs of the Nodes"
+    assert "10.244.1.0/24" in nft_node.exec("nft", "list", "ruleset")
+    for has_node in (True, False, True):
+        result = nft_node.module(**export_with_pod_cidrs(path, "10.244.1.5", has_node=has_node), mode=mode)
+        assert values(result)["detect_local"]
+        assert not result["changed"]
+
+
+@pytest.mark.parametrize(("mode", "masquerade_all"), [("iptables", False), ("iptables", True), ("nftables", False)])
+def test_rules_of_kube_proxy_without_a_network_of_pods_stay(nft_node: Node, tmp_path: Path, mode: str,
+                                                            masquerade_all: bool) -> None:
+    options = export_with_pod_cidrs(tmp_path / "cluster.json", "10.244.1.5")
+    nft_node.module(**options, mode=mode, masquerade_all=masquerade_all, detect_local={"cidrs": []})
+    nft_node.run_inside(lambda: write_runtime_file("origins-kube_nat_chains", {}))
+    for _run in range(2):
+        result = nft_node.module(**options)
+        assert values(result)["detect_local"] is None
+        assert not result["changed"]
