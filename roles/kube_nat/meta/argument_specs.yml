@@ -51,8 +51,10 @@ argument_specs:
         description:
           - How to recognise traffic from pods, like C(detectLocalMode) of kube-proxy.
             Traffic to cluster IPs from other sources is masqueraded.
-          - Detected by default. If no source provides it, traffic to cluster IPs
-            is masqueraded only with O(kube_nat_masquerade_all=true).
+          - Detected by default. On a new node, it follows from the IP pools or
+            the podCIDRs in which the endpoints lie.
+          - Without any network or interface, traffic to cluster IPs is masqueraded
+            only with O(kube_nat_masquerade_all=true).
         type: dict
         options:
           cidrs:
