@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds the edit that causes each effect of a run. It plans the run again, patch by patch.
 
-Only the summary reads the result, so no verdict depends on it.
+The summary reads the result. A verdict takes a loss for that of an edit unless the result shows another cause.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import family_of
-from ..node_state.parts.network import NETWORK
+from ..node_state.parts.network import NETWORK, Network
 from ..reconcile.outlook_fields import CausedPart, FoundCauses, FoundUse, PatchCause
 from ..reconcile.result import ModuleEdits
 from ..reconcile.use import LostRow, find_use
@@ -39,6 +39,7 @@ from ..trace.model.ranges import ANY, Ranges, intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, entries_in, plans_on
 from .patches import DRIFT, OBJECTS, OPTION, STATE, UNRECORDED, ModuleHistory, Patch, in_order
+from .service_losses import service_losses
 
 #: After so many seconds, no effect gets a cause.
 _TIME_LIMIT = 30
@@ -58,12 +59,12 @@ class _PlannedPatch(NamedTuple):
 
 
 def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
-                rows: Iterable[DescribedRow], lost: Sequence[LostRow] = ()) -> FoundCauses:
+                rows: Iterable[DescribedRow], lost: Sequence[DescribedRow] = ()) -> FoundCauses:
     """Return the causes. ``whole``: the planned run. ``rows``: its changes, which are read only if needed.
 
-    With ``lost``, the result also says who uses these rows.
+    ``lost``: the losses, and the rows with a new source. The result also says who uses them.
     """
-    search = _Search(whole)
+    search = _Search(whole, [change for _row, _content, change in lost if change["loss"]])
     try:
         search.run([ModuleHistory(run, edits[run[0].name]) for run in runs], rows)
     except Exception as error:
@@ -73,7 +74,8 @@ def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
             search.result["traceback"] = traceback.format_exc()
     if lost:
         try:
-            search.result["use"] = _use([*lost, *search.lost_parts], whole)
+            keyed = [(row_key(change), row, content) for row, content, change in lost]
+            search.result["use"] = _use([*keyed, *search.lost_parts], whole)
             if "unfinished" in search.result:
                 # The kernel forgets short connections within the time limit of the search.
                 search.result["use"].setdefault("unknown", search.result["unfinished"])
@@ -97,9 +99,9 @@ def _use(lost: Sequence[LostRow], whole: WholeRun) -> FoundUse:
 class _Search:
     """Fills ``result``."""
 
-    def __init__(self, whole: WholeRun) -> None:
-        self._whole, self._end = whole, time.monotonic() + _TIME_LIMIT
-        self.result: FoundCauses = {}
+    def __init__(self, whole: WholeRun, losses: Sequence[dict[str, Any]]) -> None:
+        self._whole, self._losses, self._end = whole, losses, time.monotonic() + _TIME_LIMIT
+        self.result: FoundCauses = {"edited_lists": {}}
         #: The lost connections of rows that several edits share.
         self.lost_parts: list[LostRow] = []
         #: The old and new addresses of the edited Services, each with its Service.
@@ -132,6 +134,8 @@ class _Search:
 
     def _read_objects(self, history: ModuleHistory) -> None:
         objects = history.new_objects
+        if history.has_edited_lists is not None:
+            self.result["edited_lists"][history.definition.name] = history.has_edited_lists
         if history.definition.name == "calico_masq":
             pools = items_in(objects) if objects["pools"] is None else objects["pools"]
             self.result["balancer_pools"] = valid_networks([
@@ -141,10 +145,15 @@ class _Search:
             return
         new = items_in(objects)
         self.result["service_count"] = _count_services(new)
+        old = None
         if history.old_objects is not None:
-            self._compare_services(items_in(history.old_objects) if history.has_edited_objects else new, new)
+            old = items_in(history.old_objects) if history.has_edited_objects else new
+            self._compare_services(old, new)
         elif has_no_rules([change.before for change in self._whole.changes]):
             self.result["first_services"] = _count_services(new)
+        node = self._whole.node
+        self.result["service_losses"] = service_losses(node, old, new, self.result.get("services", ()), self._losses)
+        self.result["lacks_localnet"] = bool(self._losses) and _lacks_localnet(node.read(NETWORK))
 
     def _compare_services(self, old: Sequence[Any], new: Sequence[Any]) -> None:
         services = self.result["services"] = service_edits(old, new)
@@ -212,6 +221,11 @@ class _Search:
         touching = ([entry for entry in step.entries if _overlaps(entry, end, row.family)]
                     for end in (*_ends(row, content), ANY))
         return next(filter(None, touching), [])
+
+
+def _lacks_localnet(network: Network) -> bool:
+    return network.sysctls.get("net.ipv4.conf.all.route_localnet") == "0" and not any(
+        link.sysctls.get("route_localnet") for link in network.links.values())
 
 
 def _overlaps(network: str, addresses: Ranges, family: str) -> bool:

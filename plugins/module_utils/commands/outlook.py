@@ -27,7 +27,7 @@ from ..reconcile.run import run_plan
 from ..reconcile.traffic import ALL_DESTINATIONS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..trace.compare.surroundings import Surroundings
-from ..trace.compare.traffic import RulesChange, TrafficEffects, row_key
+from ..trace.compare.traffic import RulesChange, TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import intersect, only, subtract, union
@@ -137,7 +137,7 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
         needs_use = may_need_use(joint) if joint else any(edit.get("needs_use") for edit in edits.values())
         # The search often needs no rows, so they are compared only on demand.
         rows = list(described_rows()) if needs_use else []
-        lost = [(row_key(change), row, content) for row, content, change in rows if content.needs_use]
+        lost = [(row, content, change) for row, content, change in rows if content.needs_use]
         result["nodenet_causes"] = find_causes(whole, runs, edits, rows or described_rows(), lost)
 
 

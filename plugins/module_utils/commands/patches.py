@@ -13,6 +13,7 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.last_input import last_objects, objects_of, recorded_params
 from ..agent.option_changes import earlier_values
 from ..cluster.input import with_one_file
+from ..cluster.lenient import mappings_among, value_at
 from ..state_dir import CACHE_SUFFIX, StateDir
 from .joint_plans import ModuleRun
 
@@ -53,6 +54,17 @@ class ModuleHistory:
         if is_unedited:
             self.old_objects = self.new_objects
 
+    @property
+    def has_edited_lists(self) -> bool | None:
+        """Whether the objects in its own options differ from those of the last run; None if that is unknown.
+
+        Objects with a ``resourceVersion`` come from the cluster, like those in the file.
+        """
+        names = [name for name in self.new_objects if name not in ("cluster", "named_pods")]
+        old, new = ({name: objects[name] for name in names if _is_written_by_hand(objects.get(name))}
+                    for objects in (self.old_objects or {}, self.new_objects))
+        return None if self.old_objects is None and not new else old != new
+
     def patches(self) -> Iterator[Patch]:
         """Yield the patches. The last one has the parameters of the run."""
         final = {**self._params, "blanks": None}
@@ -74,6 +86,11 @@ def in_order(histories: Sequence[ModuleHistory]) -> list[Patch]:
     """Return the patches of all modules."""
     return sorted((patch for history in histories for patch in history.patches()),
                   key=lambda patch: _ORDER.index(patch.kind))
+
+
+def _is_written_by_hand(value: Any) -> bool:
+    return value is not None and not any(value_at(item, "metadata", "resourceVersion")
+                                         for item in mappings_among(value))
 
 
 def _params_for(objects: Mapping[str, Any]) -> dict[str, Any]:

@@ -245,6 +245,10 @@ class ClusterLayout:
         ingress = value_at(self.services[service], "status", "loadBalancer", "ingress")
         return any(entry.get("ipMode") == "Proxy" for entry in mappings_among(ingress))
 
+    def has_slices(self, service: str) -> bool:
+        """Return whether a Service has an EndpointSlice, even an empty one."""
+        return bool(self._slices.get(service))
+
     def has_no_ready_pods(self, frontend: ServiceFrontend) -> bool:
         """Return whether the Service has EndpointSlices in the frontend's family, and none has a serving endpoint."""
         slices = [item for item in self._slices.get(frontend.service, ())

@@ -68,6 +68,26 @@ class FoundUse(TypedDict, total=False):
     names: dict[str, str]
 
 
+class MissingService(TypedDict):
+    """A Service that the input lacks, or of which it lacks all EndpointSlices."""
+
+    #: The Node of each old endpoint: empty if it is unknown, and None for an address outside the cluster.
+    endpoints: dict[str, str | None]
+    #: The old endpoints that this node is shown not to have.
+    absent: list[str]
+
+
+class ServiceLosses(TypedDict):
+    """The result of ``commands/service_losses.py``."""
+
+    missing: dict[str, MissingService]
+    #: The ``row_key`` of the losses for which the input has no reason.
+    unexplained: list[str]
+    #: The number of Nodes in the input, and those with an address of this node.
+    node_count: int
+    own_nodes: list[str]
+
+
 class FoundCauses(TypedDict, total=False):
     """The result of the search for causes."""
 
@@ -89,6 +109,16 @@ class FoundCauses(TypedDict, total=False):
     stray_rules: list[list[str]]
     #: Only a node with losses or new sources has it.
     use: FoundUse
+    service_losses: ServiceLosses
+    #: Whether a variable gives a module other entries or Services than in its last run. It is missing if unknown.
+    edited_lists: dict[str, bool]
+    #: Whether ``route_localnet`` is off, so that node ports on localhost do not work.
+    lacks_localnet: bool
+    #: The controller adds these. The missing Services that the API has not listed; their old endpoints that the export
+    #: shows to be gone; and the old addresses of floating IPs at which it has a Pod.
+    unlisted_services: list[str]
+    unexported_endpoints: list[str]
+    exported_pods: list[str]
 
 
 class _WithCauses(TypedDict, total=False):

@@ -23,10 +23,12 @@ class Cause(TextEnum):
     MISSING_SERVICE = "missing Service"
     #: The cluster has changed or deleted an object.
     CLUSTER = "cluster"
+    #: The rules of the node's last run come back.
+    REPAIR = "repair"
     #: The user has asked for the removal.
     REMOVAL = "removal"
 
     @property
     def is_refused_by_default(self) -> bool:
         """Whether the default gate refuses a harm with this cause."""
-        return self not in (Cause.CLUSTER, Cause.REMOVAL)
+        return self not in (Cause.CLUSTER, Cause.REPAIR, Cause.REMOVAL)

@@ -59,6 +59,11 @@ class Gate(NamedTuple):
         """Whether the cause of a harm decides, besides the effects that the variables add."""
         return BY_CAUSE in self.refused
 
+    @property
+    def has_own_effects(self) -> bool:
+        """Whether the variables refuse anything."""
+        return any(effect != BY_CAUSE for effect in self.refused)
+
     def refused_by(self, module: str) -> Sequence[str]:
         """Return the effects that the changes of a module must not have."""
         return self.by_module.get(module, self.refused)

@@ -1,0 +1,138 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Gives the losses of one host their causes.
+
+A loss belongs to an edit unless something shows another cause. So less evidence never lets more through: the node's
+search only clears a loss of a run that also has edits, and if that search is cut short, the loss stays with them.
+A run without edits needs no search.
+
+=================================================================== ===================
+lost connections                                                    cause
+=================================================================== ===================
+another Service, floating IP or process had their address and port  ``CLAIM``
+only modules with ``state: absent`` take them                       ``REMOVAL``
+their Service, or each EndpointSlice of it, is not in the input     ``MISSING_SERVICE``
+the same, if ``missing_services.py`` shows that it is deleted       ``CLUSTER``
+their Service is in the input, and has changed                      ``CLUSTER``
+their floating IP has led to a pod that is gone                     ``CLUSTER``
+the rules of the last run come back                                 ``REPAIR``
+node ports on localhost that have not worked, or that a mode lacks  none
+all others, also through pools and kube-proxy's ConfigMap           ``EDIT``
+=================================================================== ===================
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from functools import cached_property
+
+from ....module_utils.commands.patches import DRIFT, OPTION, STATE
+from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.reconcile.outlook_fields import PatchCause
+from ....module_utils.trace.compare.frontends import FrontendChange
+from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.compare.surroundings import PodPlace
+from ....module_utils.trace.compare.traffic import NO_ENDPOINTS
+from ....module_utils.trace.model.describe import LOCALHOST
+from ...common.report.traffic import Change
+from ...common.variables.settings import KUBE_PROXY
+from .cause import Cause
+from .evidence import HostEvidence
+
+_FLOATING_IP, _MODE = "floating_ip", "mode"
+
+
+class HostCauses:
+    """The causes on one host."""
+
+    def __init__(self, evidence: HostEvidence, deleted: Collection[str], is_preview: bool) -> None:
+        """``deleted``: the missing Services that are shown to be deleted. In a preview, the manifests show that."""
+        self._edits, self._outlook, self.deleted = evidence.edits, evidence.outlook, deleted
+        self._is_preview = is_preview
+
+    def of_change(self, change: Change) -> Cause | None:
+        """Return the cause of lost connections. If they have several, a refused one counts."""
+        if change.failure == Failure.DISPLACED:
+            return Cause.CLAIM
+        if self.only_removes:
+            return Cause.REMOVAL
+        edits = self._edits
+        patches = [edits.of_all_rows] if edits.of_all_rows else edits.rows.get(change.key)
+        if _is_only_on_localhost(change) and (edits.lacks_localnet or _MODE in edits.options):
+            return None
+        causes = [self._of_patch(change, patch) for patch in patches] if patches else [self._without_search(change)]
+        return next((cause for cause in causes if cause.is_refused_by_default), causes[0])
+
+    def of_floating_ip(self, address: str) -> Cause:
+        """Return why a floating IP leaves its pod on this host."""
+        if self.only_removes:
+            return Cause.REMOVAL
+        outlook, edits = self._outlook, self._edits
+        pod = outlook.before.get(FLOATING_IPS, {}).get(address) if outlook else None
+        if not (outlook and pod):
+            return Cause.EDIT
+        if address in outlook.released or outlook.pods.get(pod) == PodPlace.ABSENT:
+            return Cause.CLUSTER
+        # An input that has the Pod at this address is not partial.
+        is_shown = self._is_preview or (_FLOATING_IP in edits.with_same_lists and pod in edits.exported_pods)
+        return Cause.CLUSTER if is_shown and not edits.options else Cause.EDIT
+
+    def of_gap(self) -> Cause | None:
+        """Return the worst cause that a loss could have which the comparison has not found."""
+        edits = self._edits
+        if self.only_removes:
+            return Cause.REMOVAL
+        if self._has_edits or edits.with_edited_lists:
+            return Cause.EDIT
+        if KUBE_PROXY not in edits.changing or self._has_all_services:
+            return None
+        is_complete = edits.knows_old_services and all(name in self.deleted for name in edits.missing)
+        return None if is_complete else Cause.MISSING_SERVICE
+
+    @property
+    def only_removes(self) -> bool:
+        """Whether each module that changes rules has ``state: absent``."""
+        return bool(self._edits.changing) and self._edits.changing == self._edits.removing
+
+    @property
+    def _has_all_services(self) -> bool:
+        return self._is_preview or self._edits.is_followed
+
+    @cached_property
+    def _has_edits(self) -> bool:
+        """Whether anything changes besides Services, Nodes and floating IPs."""
+        if self._edits.options:
+            return True
+        if self._outlook is None:
+            return any(module != KUBE_PROXY for module in self._edits.changing)
+        return any(True for kind in (POOLS, BLOCKED_RANGES) for _change in self._outlook.changes(kind))
+
+    def _of_patch(self, change: Change, patch: PatchCause) -> Cause:
+        if patch.kind in (STATE, OPTION):
+            return Cause.REMOVAL if patch.kind == STATE else Cause.EDIT
+        if patch.module == KUBE_PROXY and change.service:
+            return self._of_service(change)
+        if patch.kind == DRIFT:
+            return Cause.REPAIR
+        return self.of_floating_ip(change.floating_ip) if patch.module == _FLOATING_IP else Cause.EDIT
+
+    def _without_search(self, change: Change) -> Cause:
+        if not change.service:
+            return self.of_floating_ip(change.floating_ip)
+        # No option takes the endpoints from a Service, or the Service from the input.
+        is_certain = change.service_name in self._edits.missing or change.reason == NO_ENDPOINTS
+        return self._of_service(change) if is_certain or not (self._has_edits or change.entries) else Cause.EDIT
+
+    def _of_service(self, change: Change) -> Cause:
+        edits, name = self._edits, change.service_name
+        if self._has_all_services or name in self.deleted:
+            return Cause.CLUSTER
+        if KUBE_PROXY in edits.with_edited_lists or change.key in edits.unexplained:
+            return Cause.EDIT
+        may_be_missing = not edits.has_compared_services and change.frontend == FrontendChange.REMOVED
+        return Cause.MISSING_SERVICE if name in edits.missing or may_be_missing else Cause.CLUSTER
+
+
+def _is_only_on_localhost(change: Change) -> bool:
+    return bool(change.service) and {*change.addresses, *change.node_addresses} == {LOCALHOST}

@@ -1,0 +1,61 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a run edits on one host, and what its node has found out about that."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import NamedTuple, cast
+
+from ....module_utils.reconcile.outlook_fields import FoundCauses, MissingService, PatchCause
+from ...common.report.groups import ModuleResult
+
+
+class RunEdits(NamedTuple):
+    """The facts from which ``attribution.py`` takes the cause of a loss. ``FoundCauses`` explains most of them."""
+
+    #: The modules that change rules, and those of them that remove all.
+    changing: Collection[str] = ()
+    removing: Collection[str] = ()
+    #: The names of the options that change.
+    options: Collection[str] = ()
+    #: The causes of each row, or of all. Both are missing if there was no search, or if it was cut short.
+    rows: Mapping[str, Sequence[PatchCause]] = {}
+    of_all_rows: PatchCause | None = None
+    #: The modules in which a variable changes the entries or the Services, and those in which it is known not to.
+    with_edited_lists: Collection[str] = ()
+    with_same_lists: Collection[str] = ()
+    #: Whether the node has compared its Services with the input, and whether it knows those that it had.
+    has_compared_services: bool = False
+    knows_old_services: bool = False
+    is_followed: bool = False
+    missing: Mapping[str, MissingService] = {}
+    unexplained: Collection[str] = ()
+    node_count: int = 0
+    unlisted: Collection[str] = ()
+    unexported: Collection[str] = ()
+    exported_pods: Collection[str] = ()
+    lacks_localnet: bool = False
+
+    @classmethod
+    def of(cls, modules: Sequence[ModuleResult]) -> RunEdits:
+        """Read the results of the modules."""
+        found = cast(FoundCauses, next((module.causes for module in modules if module.causes), {}))
+        changing = [module for module in modules if module.plan_sha256]
+        lists, losses = found.get("edited_lists", {}), found.get("service_losses")
+        edits = cls(
+            [module.name for module in changing], [module.name for module in changing if module.removes_all],
+            [option["name"] for module in changing for option in module.option_changes],
+            {key: [PatchCause(*cause) for part in parts for cause in part["causes"]]
+             for key, parts in found.get("rows", {}).items()},
+            PatchCause(*found["of_all_rows"]) if "of_all_rows" in found else None,
+            [module for module in lists if lists[module]], [module for module in lists if not lists[module]],
+            losses is not None, "services" in found or "first_services" in found,
+            any(module.is_followed for module in changing), unlisted={*found.get("unlisted_services", ())},
+            unexported={*found.get("unexported_endpoints", ())}, exported_pods={*found.get("exported_pods", ())},
+            lacks_localnet=found.get("lacks_localnet", False))
+        if losses is None:
+            return edits
+        return edits._replace(missing=losses["missing"], unexplained={*losses["unexplained"]},
+                              node_count=losses["node_count"])

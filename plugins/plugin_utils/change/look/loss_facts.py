@@ -1,0 +1,58 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Adds what only the controller knows about missing Services and pods, and keeps each node's answer for all verdicts.
+
+A verdict can be about one batch or one host, but the pods of a missing Service can be on any node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.reconcile.outlook_fields import FoundCauses, MissingService
+from ...common.cluster.listed_services import unlisted_services
+from ...common.cluster.saved_pods import noted_pod_directory
+from ...common.variables.settings import KUBE_PROXY
+from ..judge.missing_services import Witness
+from ..records.witnesses import note_witness
+from .exported_pods import ExportedPods
+from .host_settings import HostSettings
+
+_Sent = Mapping[str, Mapping[str, Any]]
+
+
+def note_unchanged_services(settings: HostSettings, result: Mapping[str, Any]) -> None:
+    """Note a host that has the Services of its input already. ``result``: that of their module."""
+    is_other_input = settings.steps[KUBE_PROXY].values.get("state") == "absent" or result.get("followed")
+    if not (is_other_input or any(result.get(key) for key in ("plan_sha256", "failed", "not_compared"))):
+        note_witness(settings.host, Witness(settings.node_names(KUBE_PROXY), {}, True))
+
+
+def add_export_facts(found: FoundCauses, settings: HostSettings, sent: _Sent, outlook: Mapping[str, Any]) -> None:
+    """Complete what a node has found. ``sent``: the arguments of each module."""
+    if old_pods := outlook.get("before", {}).get(FLOATING_IPS, {}).values():
+        exported = noted_pod_directory(sent.get("floating_ip", {}).get("cluster_sha256") or "").names_by_address()
+        found["exported_pods"] = [address for address in old_pods if address in exported]
+    if "service_losses" not in found:
+        return
+    missing, options = found["service_losses"]["missing"], sent[KUBE_PROXY]
+    names = [*settings.node_names(KUBE_PROXY), *found["service_losses"]["own_nodes"]]
+    absent = {name: service["absent"] for name, service in missing.items()}
+    note_witness(settings.host, Witness(names, absent, "services" in found))
+    is_inline = options.get("services") is not None or options.get("endpoint_slices") is not None
+    if missing and KUBE_PROXY in settings.clusters and not is_inline:
+        found["unlisted_services"] = unlisted_services(options["cluster_sha256"], missing)
+        found["unexported_endpoints"] = _unexported(missing, settings)
+
+
+def _unexported(missing: Mapping[str, MissingService], settings: HostSettings) -> list[str]:
+    """Return the old endpoints whose Node has left the cluster, or that no Pod of an exported namespace has."""
+    file = settings.clusters[KUBE_PROXY].file
+    nodes, pods = ExportedPods.in_file(file).by_node, noted_pod_directory(file.sha256)
+    in_use = {*pods.nodes, *pods.node_names}
+    return sorted({address for name, service in missing.items() for address, node in service["endpoints"].items()
+                   if (node and nodes and node not in nodes)
+                   or (name.partition("/")[0] in pods.namespaces and address not in in_use)})
