@@ -24,7 +24,7 @@ all others, also through pools and kube-proxy's ConfigMap           ``EDIT``
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import cached_property
 
 from ....module_utils.commands.patches import DRIFT, OPTION, STATE
@@ -37,8 +37,10 @@ from ....module_utils.trace.compare.traffic import NO_ENDPOINTS
 from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.traffic import Change
 from ...common.variables.settings import KUBE_PROXY
-from .cause import Cause
+from .cause import Cause, worst
+from .entry_effects import EffectCause, MissingEffect
 from .evidence import HostEvidence
+from .missing_services import MissingServices, Witness, deletion_key
 
 _FLOATING_IP, _MODE = "floating_ip", "mode"
 
@@ -61,8 +63,7 @@ class HostCauses:
         patches = [edits.of_all_rows] if edits.of_all_rows else edits.rows.get(change.key)
         if _is_only_on_localhost(change) and (edits.lacks_localnet or _MODE in edits.options):
             return None
-        causes = [self._of_patch(change, patch) for patch in patches] if patches else [self._without_search(change)]
-        return next((cause for cause in causes if cause.is_refused_by_default), causes[0])
+        return worst([self._of_patch(change, patch) for patch in patches]) if patches else self._without_search(change)
 
     def of_floating_ip(self, address: str) -> Cause:
         """Return why a floating IP leaves its pod on this host."""
@@ -78,12 +79,18 @@ class HostCauses:
         is_shown = self._is_preview or (_FLOATING_IP in edits.with_same_lists and pod in edits.exported_pods)
         return Cause.CLUSTER if is_shown and not edits.options else Cause.EDIT
 
+    def of_lost_effect(self, finding: MissingEffect) -> Cause:
+        """Return why an entry that stays loses its effect."""
+        if finding.cause == EffectCause.MAPPING_LACKS:
+            return self.of_floating_ip(finding.effect.entry)
+        return Cause.REMOVAL if self.only_removes else Cause.EDIT
+
     def of_gap(self) -> Cause | None:
         """Return the worst cause that a loss could have which the comparison has not found."""
         edits = self._edits
         if self.only_removes:
             return Cause.REMOVAL
-        if self._has_edits or edits.with_edited_lists:
+        if edits.changing and (self._has_edits or {*edits.with_edited_lists}.intersection(edits.changing)):
             return Cause.EDIT
         if KUBE_PROXY not in edits.changing or self._has_all_services:
             return None
@@ -132,6 +139,18 @@ class HostCauses:
             return Cause.EDIT
         may_be_missing = not edits.has_compared_services and change.frontend == FrontendChange.REMOVED
         return Cause.MISSING_SERVICE if name in edits.missing or may_be_missing else Cause.CLUSTER
+
+
+def causes_by_host(hosts: Mapping[str, HostEvidence], witnesses: Callable[[], Collection[Witness]],
+                   is_preview: bool) -> dict[str, HostCauses]:
+    """Return the causes on all hosts. ``witnesses`` is called only if a Service is missing."""
+    services = MissingServices(witnesses() if any(evidence.edits.missing for evidence in hosts.values()) else ())
+    causes = {}
+    for host, evidence in hosts.items():
+        planned = evidence.shown.keys if evidence.shown else ()
+        deleted = {name for name in evidence.edits.missing if deletion_key(name) in planned}
+        causes[host] = HostCauses(evidence, deleted | services.deleted(evidence.edits), is_preview)
+    return causes
 
 
 def _is_only_on_localhost(change: Change) -> bool:

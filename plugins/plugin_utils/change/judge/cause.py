@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ....module_utils.text_enum import TextEnum
 
 
@@ -32,3 +34,8 @@ class Cause(TextEnum):
     def is_refused_by_default(self) -> bool:
         """Whether the default gate refuses a harm with this cause."""
         return self not in (Cause.CLUSTER, Cause.REPAIR, Cause.REMOVAL)
+
+
+def worst(causes: Sequence[Cause]) -> Cause:
+    """Return the first of some causes that the default gate refuses; the first of all if it refuses none."""
+    return next((cause for cause in causes if cause.is_refused_by_default), causes[0])

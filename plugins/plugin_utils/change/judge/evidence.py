@@ -19,6 +19,7 @@ from ...common.report.results import error_of
 from ...common.report.traffic import Traffic
 from .gate import Gate
 from .losses import ShownLosses, total_traffic
+from .run_edits import RunEdits
 
 _OF_NODE_PORTS = ("nodeport_addresses", "localhost_nodeports")
 #: The key of ``HostMappings`` in an outlook. The controller adds it.
@@ -119,6 +120,7 @@ class HostEvidence(NamedTuple):
     effects: NodeEffects = NodeEffects()
     #: None if they are unknown.
     mappings: HostMappings | None = None
+    edits: RunEdits = RunEdits()
 
     @property
     def floating_ips(self) -> Collection[str]:
@@ -136,7 +138,7 @@ class HostEvidence(NamedTuple):
         return cls(gate, traffic, list(_gaps(modules, joint, traffic)), joint.outlook, bool(joint.error), shown,
                    node_port_options, joint.paths, is_retired(modules), _lockouts(modules),
                    [harm for module in modules for harm in module.harms],
-                   effects=joint.effects, mappings=_mappings(modules, joint))
+                   effects=joint.effects, mappings=_mappings(modules, joint), edits=RunEdits.of(modules))
 
 
 def _mappings(modules: Sequence[ModuleResult], joint: JointResult) -> HostMappings | None:

@@ -8,9 +8,9 @@ do not work, entries that lose their effect, remarks of a preview, and gaps in w
 another host takes over is none, and neither is an entry that had no effect before.
 On each of its hosts, a harm gets the first ruling that applies:
 
-1. *Accepted*, if an accepted name covers it, and a pinned plan, if there is one, has shown it. A gap has no name.
-2. *Refused*, if the host refuses its kind. Lockouts and broken expectations need no such variable. Neither does the
-   loss of a floating IP that the plan of a strict window did not show.
+1. *Accepted*, if an accepted name covers it, and a pinned plan, if there is one, has shown it.
+2. *Refused*, if the host refuses its kind, or under the default gate its cause: see ``attribution.py``. Lockouts and
+   broken expectations need no gate. Neither does the loss of a floating IP that the plan of a strict window lacks.
 3. *Reported* otherwise.
 
 One refused harm stops all hosts. For example, a run removes shop/web and shop/cart, with ``node_refuse: [losses]`` and
@@ -22,7 +22,7 @@ Plans, previews, ``apply``, the roles and JUnit only read the result. It uses no
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, cached_property
 from typing import NamedTuple
@@ -35,17 +35,22 @@ from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
-from .cause import Cause
+from .attribution import HostCauses, causes_by_host
+from .cause import Cause, worst
 from .entry_effects import MissingEffect, is_among, missing_effects, reason_of
 from .evidence import HostEvidence
 from .expected.grades import Grade
 from .expected.outcomes import ExpectationResult, judge_expectations
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
+from .gate import Gate
+from .missing_services import Witness
 from .node_harms import CAUSE_OF_KIND
 from .remarks import Remark, RemarkLevel, Remarks
 
 #: The subject in the one exact name for all losses of nodes whose rules are removed.
 _REMOVAL = "removal"
+#: The subject of a gap that only the default gate refuses. No name accepts one that a variable refuses.
+_GAP = "unknown-effects"
 
 
 class Risk(TextEnum):
@@ -147,6 +152,8 @@ class Verdict:
     expectations: Sequence[ExpectationResult] = ()
     #: The pools, floating IPs and blocked ranges that are without effect or unknown. Only a lost effect is a harm.
     missing_effects: Sequence[MissingEffect] = ()
+    #: The missing Services of each host that are shown to be deleted.
+    deleted: Mapping[str, Collection[str]] = field(default_factory=dict)
 
     @property
     def risk(self) -> Risk:
@@ -189,23 +196,26 @@ class Verdict:
 
 
 def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remarks: Remarks | None = None,
-          taken_over: Collection[str] = (), other_paths: Mapping[str, NodePaths] | None = None) -> Verdict:
+          taken_over: Collection[str] = (), other_paths: Mapping[str, NodePaths] | None = None,
+          witnesses: Callable[[], Collection[Witness]] = tuple) -> Verdict:
     """Return the verdict. ``failed``: the hosts without evidence. ``remarks``: those of a preview.
 
     ``taken_over`` and ``other_paths``: those of an earlier verdict about all hosts, if these are only some of them.
+    ``witnesses``: returns those of all hosts that the command has read.
     """
     floating_ips = fleet_floating_ips(hosts, failed)
     moved = frozenset([*taken_over, *(floating.address for floating in floating_ips if floating.is_taken_over)])
     expectations = _expectations(hosts, other_paths or {}, moved)
-    harms = [*(harm._replace(hosts=(host,)) for host, evidence in hosts.items() for harm in _of_host(evidence, moved)),
+    causes = causes_by_host(hosts, witnesses, is_preview=remarks is not None)
+    harms = [*(harm._replace(hosts=(host,)) for host in hosts for harm in _of_host(hosts[host], moved, causes[host])),
              *_of_expectations(expectations),
-             *(harm for floating in floating_ips for harm in _of_floating_ip(floating)),
+             *(harm for floating in floating_ips for harm in _of_floating_ip(floating, causes)),
              *(harm for remark, its_hosts in (remarks or {}).items()
                for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
     missing = missing_effects(hosts, floating_ips)
-    ruled, used = _ruled([*harms, *_of_lost_effects(missing, harms)], hosts)
+    ruled, used = _ruled([*harms, *_of_lost_effects(missing, harms, causes)], hosts)
     return Verdict(_joined(ruled), floating_ips, moved, _unused_entries(hosts, used), bool(failed),
-                   _exact_names(ruled, hosts), expectations, missing)
+                   _exact_names(ruled, hosts), expectations, missing, {host: causes[host].deleted for host in hosts})
 
 
 def _expectations(hosts: Mapping[str, HostEvidence], other_paths: Mapping[str, NodePaths],
@@ -231,21 +241,28 @@ def _unused_entries(hosts: Mapping[str, HostEvidence], used: Collection[str]) ->
     return unused
 
 
-def _of_host(evidence: HostEvidence, moved: Collection[str]) -> Iterator[Harm]:
+def _of_host(evidence: HostEvidence, moved: Collection[str], causes: HostCauses) -> Iterator[Harm]:
     lost = defaultdict(list)
     for change in evidence.traffic.known_changes:
         if change.after_move_of(moved).is_loss:
             for subject in change.causes:
-                lost[subject].append(change)
-    yield from (Harm(Risk.LOSS, subject, connections=tuple(changes)) for subject, changes in lost.items())
+                lost[subject, causes.of_change(change)].append(change)
+    yield from (Harm(Risk.LOSS, subject, connections=tuple(changes), cause=cause)
+                for (subject, cause), changes in lost.items())
     for subject, reason in evidence.lockouts.items():
         yield Harm(Risk.UNKNOWN if subject == UNKNOWN_LOCKOUT else Risk.LOSS, subject, (), reason)
     yield from (Harm(Risk.LOSS if harm.is_certain else Risk.UNKNOWN, harm.subject, reason=harm.reason, of_node=harm,
                      cause=CAUSE_OF_KIND[harm.kind]) for harm in evidence.harms)
-    # A gap can hide any effect of any subject.
-    yield from (Harm(Risk.UNKNOWN, "", tuple(REFUSABLE), gap) for gap in evidence.gaps)
+    yield from (_of_gap(gap, evidence.gate, causes) for gap in evidence.gaps)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):
         yield from _of_effect(evidence, effect)
+
+
+def _of_gap(gap: str, gate: Gate, causes: HostCauses) -> Harm:
+    """A gap can hide any effect of any subject."""
+    cause = causes.of_gap()
+    has_name = cause and cause.is_refused_by_default and gate.is_default and not gate.has_own_effects
+    return Harm(Risk.UNKNOWN, _GAP if has_name else "", tuple(REFUSABLE), gap, cause=cause)
 
 
 def _of_effect(evidence: HostEvidence, effect: str) -> Iterator[Harm]:
@@ -260,20 +277,24 @@ def _of_effect(evidence: HostEvidence, effect: str) -> Iterator[Harm]:
         yield Harm(risk, "", (effect,), f"more connections than a plan lists have the effect {effect}")
 
 
-def _of_floating_ip(floating: FleetFloatingIP) -> Iterator[Harm]:
+def _of_floating_ip(floating: FleetFloatingIP, causes: Mapping[str, HostCauses]) -> Iterator[Harm]:
     """Yield what the rules of each host alone need not show."""
     could_work = not floating.is_released or floating.leaves_running_pod
     if floating.left and floating.after and could_work and (obstacle := floating.obstacle):
         yield Harm(Risk.LOSS if obstacle.is_certain else Risk.UNKNOWN, floating.address, reason=obstacle.text,
-                   hosts=(*floating.left, *floating.joined, *floating.with_other_pod))
+                   hosts=(*floating.left, *floating.joined, *floating.with_other_pod),
+                   cause=Cause.EDIT if floating.is_released else worst(
+                       [causes[host].of_floating_ip(floating.address) for host in floating.left]))
     if nodes := floating.displaced_nodes:
         yield Harm(Risk.LOSS, floating.address, hosts=tuple(floating.joined), cause=Cause.CLAIM,
                    reason=f"connections to {compact_hosts(nodes)} at this address get to its pod instead")
     for host in floating.losing_pod:
-        yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,))
+        yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,),
+                   cause=causes[host].of_floating_ip(floating.address))
 
 
-def _of_lost_effects(missing: Iterable[MissingEffect], harms: Iterable[Harm]) -> Iterator[Harm]:
+def _of_lost_effects(missing: Iterable[MissingEffect], harms: Iterable[Harm],
+                     causes: Mapping[str, HostCauses]) -> Iterator[Harm]:
     """Yield the entries from which the run takes their effect, unless one of the other ``harms`` is that loss."""
     connections: dict[str, list[Change]] = defaultdict(list)
     subjects: set[tuple[str, str]] = set()
@@ -286,7 +307,7 @@ def _of_lost_effects(missing: Iterable[MissingEffect], harms: Iterable[Harm]) ->
         effect, host = finding.effect, finding.host
         if effect.is_lost and (host, effect.entry) not in subjects and not is_among(effect, connections[host]):
             yield Harm(Risk.LOSS, effect.entry, reason=reason_of(finding), hosts=(host,),
-                       lost_effect=finding._replace(host=""))
+                       lost_effect=finding._replace(host=""), cause=causes[host].of_lost_effect(finding))
 
 
 def _of_remark(remark: Remark, hosts: tuple[str, ...]) -> Iterator[Harm]:

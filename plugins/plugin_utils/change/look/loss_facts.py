@@ -14,6 +14,7 @@ from typing import Any
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.reconcile.outlook_fields import FoundCauses, MissingService
 from ...common.cluster.listed_services import unlisted_services
+from ...common.cluster.reduce import ReducedFile
 from ...common.cluster.saved_pods import noted_pod_directory
 from ...common.variables.settings import KUBE_PROXY
 from ..judge.missing_services import Witness
@@ -31,26 +32,27 @@ def note_unchanged_services(settings: HostSettings, result: Mapping[str, Any]) -
         note_witness(settings.host, Witness(settings.node_names(KUBE_PROXY), {}, True))
 
 
-def add_export_facts(found: FoundCauses, settings: HostSettings, sent: _Sent, outlook: Mapping[str, Any]) -> None:
-    """Complete what a node has found. ``sent``: the arguments of each module."""
+def add_export_facts(found: FoundCauses, settings: HostSettings, sent: _Sent, outlook: Mapping[str, Any],
+                     is_followed: bool) -> None:
+    """Complete what a node has found. ``sent``: the arguments of each module. A followed node ignores the export."""
     if old_pods := outlook.get("before", {}).get(FLOATING_IPS, {}).values():
         exported = noted_pod_directory(sent.get("floating_ip", {}).get("cluster_sha256") or "").names_by_address()
         found["exported_pods"] = [address for address in old_pods if address in exported]
-    if "service_losses" not in found:
+    if is_followed or "service_losses" not in found:
         return
     missing, options = found["service_losses"]["missing"], sent[KUBE_PROXY]
     names = [*settings.node_names(KUBE_PROXY), *found["service_losses"]["own_nodes"]]
     absent = {name: service["absent"] for name, service in missing.items()}
     note_witness(settings.host, Witness(names, absent, "services" in found))
     is_inline = options.get("services") is not None or options.get("endpoint_slices") is not None
-    if missing and KUBE_PROXY in settings.clusters and not is_inline:
-        found["unlisted_services"] = unlisted_services(options["cluster_sha256"], missing)
-        found["unexported_endpoints"] = _unexported(missing, settings)
+    file = settings.export
+    if missing and file and file.sha256 == options.get("cluster_sha256") and not is_inline:
+        found["unlisted_services"] = unlisted_services(file.sha256, missing)
+        found["unexported_endpoints"] = _unexported(missing, file)
 
 
-def _unexported(missing: Mapping[str, MissingService], settings: HostSettings) -> list[str]:
+def _unexported(missing: Mapping[str, MissingService], file: ReducedFile) -> list[str]:
     """Return the old endpoints whose Node has left the cluster, or that no Pod of an exported namespace has."""
-    file = settings.clusters[KUBE_PROXY].file
     nodes, pods = ExportedPods.in_file(file).by_node, noted_pod_directory(file.sha256)
     in_use = {*pods.nodes, *pods.node_names}
     return sorted({address for name, service in missing.items() for address, node in service["endpoints"].items()

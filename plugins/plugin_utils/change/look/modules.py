@@ -15,6 +15,7 @@ from ....module_utils.commands.module_exit import WRONG_CLUSTER
 from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
+from ....module_utils.reconcile.outlook_fields import FoundCauses
 from ....module_utils.reconcile.result import CAUSES, edits_in
 from ...common.report.results import OUTLOOK, error_of
 from ...common.variables.settings import KUBE_PROXY, Options
@@ -27,6 +28,7 @@ from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult
 from .host_settings import STOP_HEALING, HostSettings
 from .host_steps import GUARD, HostSteps, plain, with_cached_cluster
+from .loss_facts import add_export_facts, note_unchanged_services
 
 _Results = Mapping[str, Mapping[str, Any]]
 
@@ -88,6 +90,8 @@ class NodeModules:
                                             if name in sent})
         self.record.has_wrong_cluster |= bool(result.pop(WRONG_CLUSTER, False))
         note_addresses(self.host, result, is_check=is_check)
+        if module == KUBE_PROXY:
+            note_unchanged_services(self.settings, result)
         result = self.with_contradictions(module, result)
         if self.settings.window.separates_endpoints and not result.get("failed"):
             result = with_options(module, options.values, result)
@@ -169,12 +173,13 @@ class NodeModules:
 
     def with_causes(self, results: Mapping[str, dict[str, Any]],
                     outlook: Mapping[str, Any] | None) -> dict[str, dict[str, Any]]:
-        """Return the results of the modules with that of ``commands/causes.py``, for a summary."""
+        """Return the results of the modules with that of ``commands/causes.py``, for verdict and summary."""
         first = next(iter(edits_in(results)), None)
         if not first or any(sent.get("saves") for sent in self.sent.values()):
             return dict(results)
         outlook = outlook or self._read_outlook(results, compares_all=False)
-        causes: dict[str, Any] = outlook.get(CAUSES) or {"unfinished": error_of(outlook)}
+        causes: FoundCauses = outlook.get(CAUSES) or {"unfinished": error_of(outlook)}
+        add_export_facts(causes, self.settings, self.sent, outlook, bool(results.get(KUBE_PROXY, {}).get("followed")))
         if use := causes.get("use"):
             name_clients(use, {sent.get("cluster_sha256") or "" for sent in self.sent.values()})
         return {**results, first: {**results[first], CAUSES: causes}}

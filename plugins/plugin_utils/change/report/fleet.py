@@ -30,10 +30,12 @@ from ...common.report.results import OUTLOOK
 from ...common.report.traffic import PLAN
 from ..judge.evidence import HostEvidence
 from ..judge.losses import loss_keys
+from ..judge.missing_services import deletion_key
 from ..judge.remarks import Remarks
 from ..judge.verdict import Verdict, judge
 from ..pin.module_changes import change_keys, stored_review
 from ..records.host_changes import HostChanges, Pins
+from ..records.witnesses import noted_witnesses
 from .causes import HostEdits
 from .containers import ContainerReview, container_review
 from .effect_entries import missing_effect_entries, redundant_pool_notes
@@ -204,9 +206,11 @@ def _add_expectations(fleet: Fleet, has_all_hosts: bool) -> None:
 
 def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], remarks: Remarks | None) -> None:
     verdict = fleet.verdict = judge(evidence, list(fleet.failed), remarks,
-                                    fleet.containers.moved_away if fleet.containers else ())
+                                    fleet.containers.moved_away if fleet.containers else (), witnesses=noted_witnesses)
     fleet.losses = {host: keys for host in fleet.losses
                     if (keys := loss_keys(evidence[host].traffic, verdict.taken_over))}
+    for host, keys in fleet.losses.items():
+        keys += map(deletion_key, sorted(verdict.deleted[host]))
 
 
 def _of_one_host(record: HostChanges) -> Group:

@@ -21,6 +21,7 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ...common.runtime.awx import is_awx_job
 from ..journal.written import written_so_far
+from ..judge.cause import Cause
 from ..judge.verdict import Harm, Risk, Ruling, Verdict
 from ..pin.plan_file import PLAN_AGAIN
 from .containers import container_review
@@ -104,6 +105,10 @@ def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:
 def advice(verdict: Verdict, pin: str = "") -> list[str]:
     """Return how to accept what is refused. The arguments end the last sentence. ``pin``: see ``pin_option``."""
     sentences = []
+    if missing := first_of(dict.fromkeys(harm.subject for harm in verdict.refused
+                                         if harm.cause == Cause.MISSING_SERVICE and harm.connections)):
+        sentences.append(f"The input lacks {missing}, and no node shows that the endpoints are gone. So check that the "
+                         "export is complete")
     if unshown := first_of(harm.subject for harm in verdict.refused if not harm.is_shown):
         sentences.append(f"The plan did not show these losses of {unshown}, so only a new plan can accept them")
     # Exact names would be those of the containers, and the job plan reads the same commits for the real nodes.

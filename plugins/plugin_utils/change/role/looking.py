@@ -287,7 +287,10 @@ class HostLook:
         """Warn that a real run judges losses without all hosts, unless an earlier play has judged them."""
         strategy = free_strategy(self._task.get_play())
         has_serial = len(self._hosts("ansible_play_batch")) < len(self._hosts("ansible_play_hosts"))
-        can_refuse = modules.settings.has_gate or self._entry.is_pinned
+        # The default gate refuses no floating IP that follows its pod, so it is no reason for a warning in each run.
+        settings = modules.settings
+        can_refuse = any([settings.gate.has_own_effects, settings.gate.accepted, settings.expectations.entries,
+                          self._entry.is_pinned])
         if self._is_check or not (can_refuse and (strategy or has_serial)):
             return
         if self._host not in ReviewStore.read().passed(self._request.kind):

@@ -16,6 +16,7 @@ from ..look.node_plan import HostRefusedError, compare_input, node_plan, refuse_
 from ..look.system_changes import note_system_changes
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewStore, VerdictNotes, read_record, read_records, save_record
+from ..records.witnesses import noted_witnesses
 from ..report.refusal import harm_texts, refusal, with_advice
 
 
@@ -32,7 +33,8 @@ def judge_again(modules: NodeModules) -> HostChanges:
         raise AnsibleActionFail(errors)
     refuse_obstacles(modules)
     note_system_changes(modules)
-    earlier, changes = judged_changes(modules), node_plan(modules).changes(modules)
+    earlier, plan = judged_changes(modules), node_plan(modules)
+    changes = plan._replace(results=modules.with_causes(*plan)).changes(modules)
     modules.record.results, modules.record.outlook = {}, None
     modules.record.save()
     if changes.needs_verdict:
@@ -51,10 +53,10 @@ def _judge_alone(changes: HostChanges, earlier: HostChanges, review: str) -> Ver
     host, evidence, store = changes.host, changes.evidence(), ReviewStore.read()
     taken_over, use = store.verdict_notes.taken_over, store.use(review)
     if evidence.paths == earlier.joint.paths:
-        return judge({host: evidence._replace(paths=None)}, taken_over=taken_over)
+        return judge({host: evidence._replace(paths=None)}, taken_over=taken_over, witnesses=noted_witnesses)
     others = {name: other.joint.paths for name, other in read_records(review, use.hosts if use else ()).items()
               if other.joint.paths and name != host}
-    return judge({host: evidence}, taken_over=taken_over, other_paths=others)
+    return judge({host: evidence}, taken_over=taken_over, other_paths=others, witnesses=noted_witnesses)
 
 
 def _warn_about_new_harms(host: str, verdict: Verdict, earlier: Verdict) -> None:
