@@ -63,7 +63,7 @@ COMMIT
 *filter
 :SITE-INPUT - [0:0]
 -A INPUT -m comment --comment "site: ssh access" -j SITE-INPUT
--A FORWARD -s 198.51.100.0/24 -m comment --comment "site: blocked" -j DROP
+-A FORWARD -s 198.51.100.0/24 -d 172.31.0.0/16 -m comment --comment "site: blocked" -j DROP
 -A SITE-INPUT -s 192.0.2.0/24 -p tcp -m tcp --dport 22 -j ACCEPT
 -A SITE-INPUT -p tcp -m tcp --dport 22 -j DROP
 COMMIT

@@ -27,11 +27,13 @@ from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import text_of
 from ..messages import first_names, printable
 from ..netfilter.errors import NetfilterError
+from ..netfilter.plan.client_blocks import BypassWarning
 from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
+from ..reconcile.node_harm import BLOCKED_CLIENTS, HARMS
 from ..reconcile.reconcile import with_traffic
 from ..reconcile.result import OWN_SHA256, RunResult
 from ..reconcile.run import run_plan
@@ -63,12 +65,19 @@ class OpenResult:
 
     def complete(self, module: str, traffic: TrafficEffects | None) -> dict[str, Any]:
         """Return what ``module_result`` would have returned. Without ``traffic``, compare the module's own rules."""
+        # A run without changes loads no code that compares traffic.
+        from ..reconcile.frontend_harms import frontend_harms
+
         traffic = traffic or self._own_traffic()
         result = with_traffic(self.result, traffic, self.context)
         hashes = (summary.own_sha256() if summary.own_sha256 else summary.sha256
                   for summary in (plan.summary() for plan in result.plans))
+        with self.context.timer.phase("traffic"):
+            harms = frontend_harms(module, result.plans, self.context)
+        admits = any(harm.kind == BLOCKED_CLIENTS for harm in harms)
+        warnings = [warning for warning in self.context.warnings if not (admits and isinstance(warning, BypassWarning))]
         return {**result.to_json(findings_of(module, result)), OWN_SHA256: "".join(hashes),
-                WARNINGS: [printable(text_of(warning)) for warning in self.context.warnings]}
+                HARMS: list(map(list, harms)), WARNINGS: [printable(text_of(warning)) for warning in warnings]}
 
     def _own_traffic(self) -> TrafficEffects:
         # A run without changes loads no code that compares traffic.

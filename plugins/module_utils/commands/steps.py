@@ -28,11 +28,12 @@ from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
 from ..reconcile.context import WriteNeeded
+from ..reconcile.node_harm import HARMS
 from ..reconcile.owner import is_followed_node
-from ..reconcile.result import CUT_BRIDGES, edits_in, traffic_of_module
+from ..reconcile.result import edits_in, traffic_of_module
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
-from ..system.localnet import AFTER_RULES, ServiceRules, planned_service_rules
+from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, ServiceRules, planned_service_rules
 from .missing_input import has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
@@ -60,11 +61,10 @@ def main() -> None:
         run.write(steps, module.params["plans"] or {}, module.params["own_trials"])
     else:
         run.look(steps)
+        run.find_cut_bridges(steps)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
-    if request and request.get("bridge_calls"):
-        run.find_cut_bridges(request["bridge_calls"])
     effects = module.params["effects"]
     effect_warnings = run.effect_warnings(steps, effects["sysctls"]) if effects and not outlook else []
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
@@ -178,16 +178,17 @@ class _StepsRun:
             # The result of a write must reach the controller.
             return [printable(f"whether the pools, floating IPs and blocked ranges are in effect is unknown: {error}")]
 
-    def find_cut_bridges(self, variables: Mapping[str, bool]) -> None:
-        """Add what the sysctls of the run do to bridges. ``variables``: see ``switched_bridge_values``."""
-        from .prepare_node import switched_bridge_values
-        first = next((self.results[name] for name in MODULE_ORDER if name in self.results), None)
-        if first is not None and (values := switched_bridge_values(**variables)):
-            # On most nodes, the sysctls are on.
-            from ..node_state.from_kernel import KernelState
-            from .cut_bridges import cut_bridges
-            if cut := cut_bridges(KernelState(read_only=True), values):
-                first[CUT_BRIDGES] = {name: list(bridge) for name, bridge in cut.items()}
+    def find_cut_bridges(self, steps: Sequence[_Step]) -> None:
+        """Add what the sysctls of the run do to bridges to the result of the step that sets them."""
+        for step in steps:
+            if step["name"] not in (ALONE, BEFORE_RULES) or self.results.get(step["name"], _FAILED).get("failed"):
+                continue
+            from .prepare_node import switched_bridge_values
+            if values := switched_bridge_values(step["options"]["br_netfilter"], step["options"]["bridge_nf_call"]):
+                # On most nodes, the sysctls are on.
+                from ..node_state.from_kernel import KernelState
+                from .cut_bridges import cut_bridges
+                self.results[step["name"]][HARMS] = list(map(list, cut_bridges(KernelState(read_only=True), values)))
 
     def _complete(self, outlook: _Result | None) -> None:
         edits = edits_in(self.results)

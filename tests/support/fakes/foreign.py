@@ -20,7 +20,7 @@ FOREIGN = r"""*filter
 -A INPUT -m mark --mark 0x8000/0x8000 -j DROP
 -A INPUT -s 198.51.100.0/24 -m comment --comment "it\'s a\\b" -j ACCEPT
 -A FORWARD -m comment --comment "-A FORWARD -j KUBE-SERVICES" -j DOCKER-USER
--A DOCKER-USER -s 203.0.113.9/32 -j DROP
+-A DOCKER-USER -s 203.0.113.9/32 -d 172.17.0.0/16 -j DROP
 -A DOCKER-USER -j RETURN
 -A NO-A-B -m comment --comment "say \"hi\"" -j RETURN
 -A FOREIGN -m limit --limit 5/min --limit-burst 7 -j LOG --log-prefix "-j KUBE-FORWARD "

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import ExitStack
+from functools import partial
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import ALONE
 from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.networks.tried_site import TriedSite
@@ -54,14 +58,13 @@ def test_only_a_bridge_whose_traffic_the_rules_will_drop_is_lost(host, tmp_path,
         add_machines(host, machines)
 
     def found(sets):
-        step = {"name": "service_loop_block", "module": "service_loop_block",
-                "options": {"cidrs": ["10.96.0.0/16"], "state_dir": str(tmp_path)}}
-        request = {"compares_all": True, "expectations": None, "is_pinned": False, "effects": None,
-                   "bridge_calls": {"br_netfilter": False, "bridge_nf_call": sets}}
-        result = host.run_module(steps, {"steps": [step], "outlook": request}, check=True)
-        return result["step_results"]["service_loop_block"].get("nodenet_cut_bridges", {})
+        step = {"name": ALONE, "module": "prepare_node", "options": {
+            "install": False, "br_netfilter": False, "bridge_nf_call": sets, "sysctl_file": str(tmp_path / "sysctl")}}
+        result = host.run_module(steps, {"steps": [step]}, check=True)["step_results"][ALONE]
+        assert not result.get("failed"), result
+        return harms_in(result)
 
-    assert {name: is_certain for name, (_reason, is_certain) in found(True).items()} == dict.fromkeys(cut, True)
+    assert {harm.subject: harm.is_certain for harm in found(True)} == dict.fromkeys(cut, True)
     assert not found(False)
 
 
@@ -69,7 +72,7 @@ def test_only_a_bridge_whose_traffic_the_rules_will_drop_is_lost(host, tmp_path,
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(host, tmp_path, way):
     fleet = Fleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json", persistence_units="never",
-                  node_refuse=["losses"], prerequisites_install=False, prerequisites_br_netfilter=False,
+                  prerequisites_install=False, prerequisites_br_netfilter=False,
                   prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
     fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), service(), endpoint_slice()]})
     fleet.role("node", node_prerequisites=False).ok()
@@ -86,6 +89,31 @@ def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(h
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "0\n"
     write(nodenet_accept="vmbr0").ok()
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "1\n"
+
+
+@pytest.mark.play
+@pytest.mark.parametrize(("way", "cure"), [pytest.param("prepare", None, marks=pytest.mark.ci),
+                                           ("prerequisites", {"node_refuse": []})])
+def test_a_lost_bridge_stops_all_hosts_of_a_run_without_rules(host, tmp_path, way, cure):
+    with node() as other:
+        other.exec("sysctl", "-qw", *SYSCTLS)
+        fleet = Fleet(tmp_path, {"node0": other, "node1": host}, prerequisites_install=False,
+                      prerequisites_br_netfilter=False,
+                      prerequisites_sysctl_file=f"{tmp_path}/{{{{ inventory_hostname }}}}.conf")
+        for rule in (*DOCKER, *FLANNEL):
+            host.iptables(*rule.split())
+        add_machines(host)
+        write = partial(fleet.playbook if way == "prepare" else fleet.role, way)
+
+        def values():
+            return [one.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables").strip() for one in (other, host)]
+
+        if cure:
+            write("--check", node_refuse=["losses"]).failed("LOSS ~ bridge vmbr0")
+        refused = write().failed("LOSS ~ bridge vmbr0")
+        assert values() == ["0", "0"] and not list(tmp_path.glob("*.conf"))
+        write(**cure or {"nodenet_accept": re.findall(r"nodenet_accept=(\S+)", refused.flat)[-1]}).ok()
+        assert values() == ["1", "1"]
 
 
 @pytest.mark.play

@@ -1,0 +1,85 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the harms of frontends: they let blocked clients in, or take the connections of another host."""
+
+from __future__ import annotations
+
+import hashlib
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from ipaddress import ip_address
+
+from ..messages import one_line
+from ..netfilter.errors import NetfilterError
+from ..netfilter.ipvs import join_port
+from ..netfilter.kernel.conntrack import list_flows
+from ..trace.compare.affected import AffectedDestinations
+from ..trace.compare.blocked_clients import new_bypasses
+from ..trace.compare.frontends import cluster_ips, has_own_rule, has_proxy_rules, service_addresses
+from ..trace.compare.traffic import RulesChange
+from ..trace.model.describe import describe_protocol
+from ..trace.model.ranges import contains, only, subtract, union
+from .context import RunContext
+from .dataplane import DataplanePlan
+from .node_harm import BLOCKED_CLIENTS, EXTERNAL_IP, NodeHarm
+from .traffic import with_surroundings
+from .whole_run import JointChange
+
+#: The modules that have frontends, each with the nftables tables that it must know whole.
+TABLES_OF_FRONTENDS = {"kube_nat_chains": ("kube-proxy",), "floating_ip": ("kube-proxy", "calico")}
+_REMEDY = "To keep them out, also drop them in chain PREROUTING of table raw"
+
+
+def frontend_harms(module: str, plans: Sequence[DataplanePlan], context: RunContext) -> list[NodeHarm]:
+    """Return the harms of a module's plans."""
+    if module not in TABLES_OF_FRONTENDS or context.options.state != "present" or not any(plans):
+        return []
+    harms: list[NodeHarm] = []
+    # The comparison of traffic reads the same rules, and reports its failure.
+    with suppress(NetfilterError):
+        joint = JointChange(context.node, TABLES_OF_FRONTENDS[module])
+        for plan in plans:
+            joint.follow(plan)
+        for change in joint.changes:
+            harms += _admitted_clients(with_surroundings(change, context.node))
+        for change in joint.changes if context.node.is_live else ():
+            harms += _taken_from_hosts(change)
+    return harms
+
+
+def _admitted_clients(change: RulesChange) -> Iterator[NodeHarm]:
+    blocks, unfinished = new_bypasses(change)
+    if blocks:
+        more = f" (and {len(blocks) - 1} more)" if blocks[1:] else ""
+        identity = hashlib.sha256("\n".join(sorted(blocks)).encode(errors="replace")).hexdigest()
+        yield NodeHarm(BLOCKED_CLIENTS, BLOCKED_CLIENTS,
+                       f"this run lets clients in that are blocked by {min(blocks)}{more}. {_REMEDY}", identity)
+    elif unfinished:
+        yield NodeHarm(BLOCKED_CLIENTS, BLOCKED_CLIENTS, "this run may let clients in that the firewall blocks: "
+                       f"{one_line(unfinished)}", is_certain=False)
+
+
+def _taken_from_hosts(change: RulesChange) -> Iterator[NodeHarm]:
+    """Yield the new external IPs at which another host answers tracked connections, also one outside the run.
+
+    On a node without rules, that can be a node which serves the same Service, so such a node has none.
+    """
+    before, after, claims = change.before, change.after, change.addresses.claims
+    if not claims or not has_proxy_rules(before):
+        return
+    outside = subtract(service_addresses(after), union([cluster_ips(after), before.local]))
+    for destination in AffectedDestinations(before, after, sys.maxsize).find() if outside else ():
+        address, protocol, port = only(destination.addresses), only(destination.protocol), only(destination.port)
+        if address is None or protocol is None or port is None or not contains(outside, address):
+            continue
+        services = [claim.service for claim in claims(before.family, protocol, port, address) if claim.is_external]
+        if not services or has_own_rule(before, destination.packets):
+            continue
+        frontend = before.address_text(address), port
+        if any(flow.answered and flow.protocol == protocol and flow.destination == flow.reply_source == frontend
+               for flow in list_flows(before.family, ip_address(frontend[0]).packed)):
+            taken = f"{join_port(*frontend)}/{describe_protocol(destination.protocol)}"
+            yield NodeHarm(EXTERNAL_IP, services[0], f"its external IP takes {taken} from another host, which answers "
+                           "connections there", taken)
