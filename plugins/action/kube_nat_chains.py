@@ -12,13 +12,16 @@ from ansible.utils.display import Display
 
 from ..module_utils.agent.last_applied import MODULE_ORDER
 from ..module_utils.commands.internal_options import packed
+from ..module_utils.messages import printable
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.look.connection import server_of
 from ..plugin_utils.change.role.loop_items import loop_options
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
+from ..plugin_utils.common.node.membership import NO_NODE, lacks_node, note_host
 from ..plugin_utils.common.node.rule_request import RuleRequests, module_cluster
+from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.variables.access import NOT_THROUGH_PODS, wants_pod
 from ..plugin_utils.common.variables.settings import Options, Variables
 
@@ -52,10 +55,22 @@ class ActionModule(ActionBase):
         if wants_pod(variables.get):
             display.warning(NOT_THROUGH_PODS)
 
+    def _is_left_out(self, options: Options, variables: Variables) -> bool:
+        """A task that names its node is meant for this host, also if that has not joined yet."""
+        if self._task.action.rpartition(".")[2] not in MODULE_ORDER:
+            return False
+        is_left_out = lacks_node(self, variables, options) and not options.values.get("node_name")
+        note_host(str(variables.raw["inventory_hostname"]), is_left_out)
+        return is_left_out
+
     def run_module(self, options: Options, variables: dict[str, Any]) -> dict[str, Any]:
         """Return the whole result of the module, with the names of the user's variables in its messages."""
         try:
             super().run(None, variables)
+            if self._is_left_out(options, Variables.of_task(self, variables)):
+                host = variables["inventory_hostname"]
+                return {"changed": False, "is_node": False, "warnings": [printable(f"{host}: {NO_NODE}")],
+                        **shown_as_skipped()}
             cluster = module_cluster(self, Variables.of_task(self, variables), options)
             request = RuleRequests(self).request(options, cluster)
             is_rule_module = self._task.action.rpartition(".")[2] in MODULE_ORDER
