@@ -53,7 +53,7 @@ from .writer_entries import writer_entries
 class Fleet:
     """The results of all hosts."""
 
-    #: Hosts that are no Nodes, then groups that change the mode, options, anything else. The largest group first.
+    #: Groups that change the mode, options, anything else. The largest group first.
     groups: list[Group] = field(default_factory=list)
     #: Error message by host.
     failed: dict[str, str] = field(default_factory=dict)
@@ -63,6 +63,8 @@ class Fleet:
     warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The result of ``same_machine_warnings``.
     same_machines: dict[str, list[str]] = field(default_factory=dict)
+    #: The hosts that get nothing, because they are no Nodes of the cluster.
+    hosts_without_node: list[str] = field(default_factory=list)
     #: The ``plan_sha256`` of each module, by host.
     hashes: dict[str, dict[str, str]] = field(default_factory=dict)
     #: What the summary shows of the losses of each host.
@@ -107,11 +109,6 @@ class Fleet:
     def system_hosts(self) -> list[str]:
         """The hosts on which something besides rules and their stored configuration changes."""
         return [host for group in self.groups if group.system for host in group.hosts]
-
-    @property
-    def hosts_without_node(self) -> list[str]:
-        """The hosts that are no Nodes of the cluster."""
-        return [host for group in self.groups if not group.are_nodes for host in group.hosts]
 
 
 def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str], remarks: Remarks | None = None,

@@ -11,6 +11,7 @@ from typing import Any
 
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.diff_entry import DiffEntry
+from ...common.node.membership import NO_NODE
 from ...common.report.changes import format_changes, format_options
 from ...common.report.earlier_files import PLAN_REPORT
 from ...common.report.groups import Group
@@ -45,8 +46,6 @@ _MAX_LINES = 10
 #: GitHub shows no summary of a job that is larger than 1 MiB, and takes no comment above 65,536 characters.
 _MAX_BYTES, _MAX_COMMENT = 1_000_000, 60_000
 WINDOW_NOTE = "The plan was made with these settings. Give apply the same inventory, limit and variables."
-_NO_NODE = ("not a Node of the cluster. Apply gives such a host rules like a node, or refuses it with nodenet_strict. "
-            "Leave it out with nodenet_hosts, or set node_name if it is a node")
 
 
 def format_table(fleet: Fleet) -> list[str]:
@@ -90,7 +89,7 @@ def format_preview(preview: ManifestReport | None) -> list[str]:
 def first_warnings(fleet: Fleet) -> dict[str, list[str]]:
     """Return hosts by warning, for the warnings that stand before everything else."""
     hosts = fleet.hosts_without_node
-    return {**fleet.same_machines, **({_NO_NODE: hosts} if hosts else {})}
+    return {**fleet.same_machines, **({NO_NODE: hosts} if hosts else {})}
 
 
 def format_movement(fleet: Fleet) -> str:

@@ -72,8 +72,6 @@ class ModuleResult:
     summary: dict[str, Any] = field(default_factory=dict)
     #: False if the result has the field ``not_compared``.
     is_compared: bool = True
-    #: The field ``is_node`` of the result.
-    is_node: bool = True
     #: The effects that the report refuses on this host.
     refused_effects: Sequence[str] = ()
     #: The subjects and patterns that it accepts.
@@ -137,11 +135,6 @@ class Group:
         is_edited = any(module.is_edited for module in self.modules)
         return rows if is_edited or not any(module.changed for module in self.modules) else [
             *rows, ("stored", "configuration")]
-
-    @property
-    def are_nodes(self) -> bool:
-        """False if the cluster has Nodes, and these hosts are none of them."""
-        return all(module.is_node for module in self.modules)
 
     def traffic(self, view: View) -> Traffic | None:
         """Return what changes for connections, or None if a module that changes rules did not compute it."""
@@ -239,7 +232,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"), review=result.get("review") or {},
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
-        is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False,
+        is_compared=not result.get("not_compared"),
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
         removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
@@ -253,7 +246,7 @@ def sort_groups(groups: Iterable[Group]) -> list[Group]:
     def rank(group: Group) -> tuple[object, ...]:
         options = {change["name"] for module in group.modules for change in module.option_changes}
         keeps_mode = options.isdisjoint(("mode", "dataplane"))
-        return group.are_nodes, not group.changed, keeps_mode, not options, -len(group.hosts), group.hosts[0]
+        return not group.changed, keeps_mode, not options, -len(group.hosts), group.hosts[0]
 
     return sorted(groups, key=rank)
 
@@ -274,6 +267,6 @@ def traffic_key(traffic: Mapping[str, Any] | None) -> list[Any]:
 
 def group_key(modules: Sequence[ModuleResult], changes_of: Callable[[ModuleResult], Any] = exact_changes) -> str:
     """Return a key that is equal for hosts with the same changes. Warnings can differ."""
-    parts = [[module.name, module.changed, module.option_changes, module.is_node, changes_of(module)]
+    parts = [[module.name, module.changed, module.option_changes, changes_of(module)]
              for module in modules]
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
