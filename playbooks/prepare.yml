@@ -5,8 +5,8 @@
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.prepare
 #
-# Variables: nodenet_hosts; nodenet_serial, nodenet_commit_confirm and nodenet_commit_confirm_timeout, see apply.yml;
-# those of the roles metal.nodenet.node and metal.nodenet.prerequisites.
+# Variables: nodenet_hosts; nodenet_refuse, nodenet_accept, nodenet_serial, nodenet_commit_confirm and
+# nodenet_commit_confirm_timeout, see apply.yml; those of the roles metal.nodenet.node and metal.nodenet.prerequisites.
 - name: Prepare
   hosts: "{{ fleet_hosts }}"
   strategy: linear
