@@ -5,6 +5,9 @@ breaking_changes:
     has no EndpointSlices. The default of ``nodenet_fail_on`` has the new value ``incomplete`` for that. For the old
     behaviour, set it to ``[broken, differs, failed]``. Rules that a node does not use have the new code
     ``unused-not-compared``, so add it if ``nodenet_ignore`` has ``not-compared``.
+  - >-
+    Modules - ``kube_nat_chains`` fails if ``services`` would lose their endpoints only because ``endpoint_slices`` is
+    not set. Set it to ``[]`` to remove them.
 minor_changes:
   - >-
     General - ``.nodenet``, and each other directory that the collection creates for reports or snapshots, gets a

@@ -11,12 +11,12 @@ from functools import lru_cache, partial
 from typing import Any
 
 from ..cluster.input import ClusterFile, cluster_objects, node_name_of, with_inline_services
-from ..cluster.kinds import PROXY_KINDS, MissingKindError, describe_missing, missing_kinds
+from ..cluster.kinds import PROXY_KINDS, MissingKindError, describe_missing, kinds_read, missing_kinds
 from ..cluster.lenient import mappings_among
 from ..cluster.misspelled_input import misspelling_check
 from ..cluster.mistakes import find_mistakes
 from ..memo import NO_MEMO, Memo
-from ..messages import short_repr
+from ..messages import first_names, short_repr
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.process import find_tool
 from ..netfilter.kernel.programs import PROXY_PROGRAMS
@@ -42,6 +42,7 @@ from .nftables.mode import NFTABLES_MODE
 from .objects.cluster import ZONE_LABEL, Cluster, Node, read_cluster
 from .options import PRIMARY, ProxyOptions
 from .other_proxies import other_proxies
+from .programmed import programmed_ports
 from .review.review import review_of, with_placeholders
 from .vanished_services import vanished_services_check
 
@@ -143,6 +144,7 @@ def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
 
 def _input_check(params: ProxyParams, objects: Sequence[Any] | None, context: RunContext,
                  last_params: LastParams) -> PlanCheck:
+    _refuse_forgotten_slices(params, objects or (), context.node)
     checks = [make(params, objects, context, last_params) for make in (misspelling_check, vanished_services_check)]
 
     def check_all(plans: Sequence[DataplanePlan]) -> None:
@@ -150,6 +152,21 @@ def _input_check(params: ProxyParams, objects: Sequence[Any] | None, context: Ru
             check(plans)
 
     return check_all
+
+
+def _refuse_forgotten_slices(params: ProxyParams, objects: Sequence[Any], node: NodeState) -> None:
+    """Raise ``ValueError`` if inline Services would lose their endpoints only because no input has EndpointSlices."""
+    if params.state != "present" or not params.services or params.endpoint_slices is not None:
+        return
+    if "EndpointSlice" in kinds_read(objects):
+        return
+    listed = {f"{metadata.get('namespace') or 'default'}/{metadata.get('name')}"
+              for metadata in mappings_among([item.get("metadata") for item in params.services])}
+    served = {port.name.partition(":")[0] for ports in programmed_ports(node).values() for port in ports
+              if port.endpoints}
+    if lost := sorted(listed & served):
+        raise ValueError(f"endpoint_slices is not set, so {first_names(lost)} would lose all endpoints, and reject "
+                         "connections. Nothing was written. Set it to [] if you want that")
 
 
 def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunContext) -> Iterator[str]:

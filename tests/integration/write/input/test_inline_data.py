@@ -41,6 +41,18 @@ def test_a_mistake_in_a_task_gets_a_warning(nft_node, module, options, text):
     assert text in warnings_of(nft_node.module(module=module, state="rendered", **options))
 
 
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_services_keep_their_endpoints_if_the_task_forgets_them(nft_node, mode):
+    task = {"mode": mode, "services": [service()]}
+    warnings_of(nft_node.module(**task, endpoint_slices=[endpoint_slice("10.244.1.5")]))
+    before = nft_node.exec("nft", "-s", "list", "ruleset")
+    for is_check in (True, False):
+        assert "default/web would lose all endpoints" in nft_node.module(is_check, **task)["msg"]
+    assert nft_node.exec("nft", "-s", "list", "ruleset") == before
+    assert nft_node.module(**task, endpoint_slices=[])["changed"]
+    assert "endpoint_slices is not set" in warnings_of(nft_node.module(**task))
+
+
 def test_the_key_of_an_ippool_in_a_short_pool_gets_a_suggestion(nft_node):
     result = nft_node.module(module=calico_masq, state="rendered", pools=[{"cidr": "10.0.0.0/8", "natOutgoing": True}])
     assert "Did you mean masquerade?" in result["msg"]
