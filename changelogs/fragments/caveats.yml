@@ -8,6 +8,9 @@ breaking_changes:
   - >-
     Modules - ``kube_nat_chains`` fails if ``services`` would lose their endpoints only because ``endpoint_slices`` is
     not set. Set it to ``[]`` to remove them.
+  - >-
+    Roles (review) - a run writes no host if two hosts of a play are one machine, or if the ``ansible_host`` of a host
+    belongs to another Node than its name. Correct the inventory, or set ``node_name`` if the host is that Node.
 minor_changes:
   - >-
     General - ``.nodenet``, and each other directory that the collection creates for reports or snapshots, gets a

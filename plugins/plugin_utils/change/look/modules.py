@@ -24,6 +24,7 @@ from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
 from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
+from ..records.machines import IDENTITIES
 from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult
 from .host_settings import STOP_HEALING, HostSettings
@@ -75,6 +76,8 @@ class NodeModules:
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
         record.effect_warnings = plain(fields["effect_warnings"])
+        if fields.get("machine") and not (has_saves or settings.is_removal):
+            IDENTITIES.add(self.host, str(fields["machine"]))
         record.work = [step for step, known in results.items()
                        if step in fields["checked"] or known.result.get("changed")]
         for module in settings.modules:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Keeps where the hosts of each play are, so that a review can warn about two that are the same machine.
+"""Keeps where the hosts of each play are, so that a review can find two that are the same machine.
 
 These notes are no part of a host's record, because hosts that are down or beyond ``--limit`` have none.
 """
@@ -31,6 +31,8 @@ from ...common.variables.settings import Variables
 _DESTINATIONS = HostNotes("destinations")
 #: The cluster file of each host that a review has read.
 _CLUSTERS = HostNotes("cluster-files")
+#: See ``Machine.identity``.
+IDENTITIES = HostNotes("machine-identities")
 #: As extra variables, these are meant only for the hosts within ``--limit``.
 _OF_ONE_HOST = ("ansible_host", "ansible_ssh_host", "ansible_port", "ansible_ssh_port", "ansible_netns_name")
 
@@ -73,8 +75,13 @@ def noted_machines(cluster_file: str = "") -> list[Machine]:
         by_file[files.get(host) or cluster_file][host] = Destination(*fields)
         if is_beyond_limit:
             with_role.add(host)
-    return [machine._replace(has_role=machine.host in with_role) for file, destinations in by_file.items()
-            for machine in machines_in(destinations, _nodes_in(file), file)]
+    identities = IDENTITIES.all()
+    machines = [machine for file, destinations in by_file.items()
+                for machine in machines_in(destinations, _nodes_in(file), file)]
+    # The variables of other connection plugins do not tell the destination.
+    machines += [Machine(host, Destination("host", host)) for host in sorted(identities.keys() - notes.keys())]
+    return [machine._replace(has_role=machine.host in with_role, identity=identities.get(machine.host, ""))
+            for machine in machines]
 
 
 def _nodes_in(cluster_file: str) -> NodeIndex:

@@ -14,7 +14,7 @@ from ....module_utils.expectations.results import EntryProblem
 from ....module_utils.finding import NOT_COMPARED
 from ...common.report.groups import ModuleResult
 from ...common.report.results import CHANGES
-from ...common.selection.same_machines import Machine, same_machine_warnings
+from ...common.selection.same_machines import Machine, same_machine_warnings, wrong_machines
 from ..judge.evidence import JointResult
 from ..pin.pins import joined_pins
 from ..records.host_changes import HostChanges
@@ -99,16 +99,20 @@ def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[s
 def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: bool, conflict: str,
             machines: Sequence[Machine]) -> UseReview:
     hosts = list(dict.fromkeys([*(host for use, records in uses for host in (*use.hosts, *records)), *unreached]))
-    changes = _changes_of_hosts(hosts, uses, unreached)
+    wrong = wrong_machines(machines, [use.hosts for use, _records in uses])
+    changes = [HostChanges(record.host, error=wrong[record.host]) if record.host in wrong else record
+               for record in _changes_of_hosts(hosts, uses, unreached)]
     clusters = {record.cluster for record in changes if record.modules}
     fleet = _judged(changes, max(use.beyond_limit for use, _records in uses), len(changes) == len(hosts), is_whole)
     plays = [batches for use, _records in uses for batches in use.serial_batches]
     fleet.warnings.update(_separated_moves(fleet, plays))
-    fleet.same_machines = same_machine_warnings(machines, [record.host for record in changes])
+    fleet.same_machines = same_machine_warnings(machines, {record.host for record in changes} - wrong.keys())
     window = describe_window(uses[-1].use.selection, {record.host: record.protections for record in changes
                                                       if record.protections})
+    # The inventory is wrong, so no host may be written.
+    needs_all_hosts = not wrong.keys().isdisjoint(fleet.failed) or any(use.needs_all_hosts for use, _records in uses)
     return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict,
-                     any(use.needs_all_hosts for use, _records in uses), uses[-1].use.fail_on, window)
+                     needs_all_hosts, uses[-1].use.fail_on, window)
 
 
 def _changes_of_hosts(hosts: Sequence[str], uses: Sequence[RecordedUse], unreached: Sequence[str]) -> list[HostChanges]:

@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds the hosts that can turn out to be one machine, such as after a line of the inventory was copied.
 
-It compares only what the inventory and the cluster's Nodes say. It resolves no name, and reads no ``ssh_config``.
+It resolves no name, and reads no ``ssh_config``. So equal destinations are only a warning. A host is refused if the
+cluster's Nodes or the machines themselves show the mistake.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from ..report.host_ranges import compact_hosts
 from .destinations import LOCAL, SSH, SSH_PORT, Destination
 
 _SHOWN = 3
+_CORRECT = "Correct ansible_host, or set node_name if the host is that Node"
 
 
 class Machine(NamedTuple):
@@ -32,6 +34,8 @@ class Machine(NamedTuple):
     reached_node: str = ""
     #: False if its play has not run the role on it. It may be an alias for other roles.
     has_role: bool = True
+    #: What ``machine_identity`` has returned on it; empty if the command has not read the host.
+    identity: str = ""
 
 
 def machines_in(destinations: Mapping[str, Destination], nodes: NodeIndex, cluster: str = "") -> list[Machine]:
@@ -62,6 +66,26 @@ def _short_name(name: str) -> str:
     return name.lower().partition(".")[0]
 
 
+def wrong_machines(machines: Sequence[Machine], plays: Iterable[Collection[str]]) -> dict[str, str]:
+    """Return the error of each host that certainly leads to the machine of another one.
+
+    ``plays``: the hosts of each use of a role. Different plays may know a machine by different names.
+    """
+    errors = {machine.host: f"ansible_host leads to another Node: {_misled(machine)}. {_CORRECT}"
+              for machine in machines if _leads_elsewhere(machine, machines)}
+    identities = {machine.host: machine.identity for machine in machines if machine.identity}
+    for hosts in plays:
+        by_identity = defaultdict(list)
+        for host in identities.keys() & hosts:
+            by_identity[identities[host]].append(host)
+        for group in by_identity.values():
+            if len(group) > 1 and errors.keys().isdisjoint(group):
+                errors.update(dict.fromkeys(group, (
+                    f"{compact_hosts(group)} are the same machine, where each would replace the rules of the other. "
+                    "Correct their ansible_host, or leave all but one out of the play")))
+    return {host: printable(error) for host, error in errors.items()}
+
+
 def same_machine_warnings(machines: Sequence[Machine], reviewed: Collection[str]) -> dict[str, list[str]]:
     """Return the hosts by warning. There are at most two, and each concerns at least one of the ``reviewed`` hosts."""
     reviewed = set(reviewed)
@@ -86,11 +110,13 @@ def _about_other_nodes(machines: Sequence[Machine], reviewed: Collection[str]) -
     misled = [machine for machine in machines if machine.host in reviewed and _leads_elsewhere(machine, machines)]
     if not misled:
         return {}
-    places = [f"{machine.host} has {machine.destination.address}, which belongs to the Node {machine.reached_node}"
-              for machine in misled]
     text = ("ansible_host leads to another Node, so a run can write to the wrong machine: "
-            f"{join_first(places, _SHOWN, '; ')}. Correct ansible_host, or set node_name if the host is that Node")
+            f"{join_first(list(map(_misled, misled)), _SHOWN, '; ')}. {_CORRECT}")
     return {text: [machine.host for machine in misled]}
+
+
+def _misled(machine: Machine) -> str:
+    return f"{machine.host} has {machine.destination.address}, which belongs to the Node {machine.reached_node}"
 
 
 def _by_destination(machines: Sequence[Machine]) -> Iterable[list[Machine]]:

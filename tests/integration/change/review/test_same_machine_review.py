@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Each kind of review warns about hosts that can be the same machine. A script takes the place of ssh."""
+"""Hosts that can be the same machine get a warning, or a refusal if that is certain. A script takes the place of ssh."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from support.samples.user_repository import write_files
 pytestmark = pytest.mark.play
 
 NAMES = ("node1", "node2", "node3", "node4")
-SAME = "node[1-2] connect to 192.0.2.1 (Node node1)"
+SAME = "node[1-2] connect to 198.51.100.1"
 OTHER = "node3 has 192.0.2.4, which belongs to the Node node4"
 
 
@@ -36,7 +36,7 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
         write_files(tmp_path, {
             "ssh": f'#!/bin/sh\nfor last; do :; done\nexec {shutil.which("ip")} netns exec {nodes["node1"].name} '
                    'sh -c "$last"\n',
-            "host_vars/node1.yml": {"ansible_host": "192.0.2.1"},
+            "host_vars/node1.yml": {"ansible_host": "198.51.100.1"},
             "host_vars/node2.yml": {"ansible_host": "{{ hostvars.node1.ansible_host }}"},
             "host_vars/node3.yml": {"ansible_host": "192.0.2.4"}})
         (tmp_path / "ssh").chmod(0o755)
@@ -47,13 +47,27 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
 
 def test_the_review_of_several_plays_warns_once_in_each_format(fleet: Fleet) -> None:
     plays = [{"hosts": hosts, "gather_facts": False, "roles": ["metal.nodenet.node"]}
-             for hosts in ("node1", "node2,node3")]
+             for hosts in ("node1", "node2")]
     run = fleet.run(str(fleet.write("site.yml", plays)), "--check", nodenet_dir=str(fleet.folder / "review")).ok()
     markdown, page = ((fleet.folder / f"review/review.{suffix}").read_text() for suffix in ("md", "html"))
     for text in (run.flat, markdown.replace("\\", ""), page):
-        assert (text.count(SAME), text.count(OTHER)) == (1, 1)
-    assert [warning["hosts"] for warning in fleet.read("review/review.json")["warnings"][:2]] == [
-        ["node1", "node2"], ["node3"]]
+        assert text.count(SAME) == 1
+    assert fleet.read("review/review.json")["warnings"][0]["hosts"] == ["node1", "node2"]
+
+
+@pytest.mark.ci
+def test_no_host_is_written_if_one_has_the_address_of_another_node(fleet: Fleet) -> None:
+    before = fleet.saves()
+    fleet.role("node", "--limit=node1,node3").failed(OTHER)
+    assert fleet.saves() == before
+
+
+@pytest.mark.parametrize("options", [[], ["--check"]], ids=str)
+def test_no_host_is_written_if_two_turn_out_as_one_machine(fleet: Fleet, options: list[str]) -> None:
+    before = fleet.saves()
+    fleet.role("node", "--limit=node1,node2", *options, node_state_dir=str(fleet.state_dir("node1"))).failed(
+        "node[1-2] are the same machine")
+    assert fleet.saves() == before
 
 
 def test_a_real_run_with_a_verdict_warns_and_writes(fleet: Fleet) -> None:
@@ -62,7 +76,7 @@ def test_a_real_run_with_a_verdict_warns_and_writes(fleet: Fleet) -> None:
 
 
 def test_an_unreachable_host_counts_and_one_without_the_role_does_not(fleet: Fleet) -> None:
-    write_files(fleet.folder, {"host_vars/node3.yml": {"ansible_host": "192.0.2.1"}})
+    write_files(fleet.folder, {"host_vars/node3.yml": {"ansible_host": "198.51.100.1"}})
     tasks = [{"ping": None, "vars": {"ansible_ssh_executable": "/bin/false"}, "when": "inventory_hostname == 'node2'"},
              {"include_role": {"name": "metal.nodenet.node"}, "when": "inventory_hostname != 'node3'"}]
     play = fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": tasks}])
@@ -71,5 +85,5 @@ def test_an_unreachable_host_counts_and_one_without_the_role_does_not(fleet: Fle
 
 @pytest.mark.parametrize("command", [["plan"], ["apply", "--check"]], ids=" ".join)
 def test_a_playbook_compares_with_the_hosts_beyond_the_limit(fleet: Fleet, command: list[str]) -> None:
-    output = fleet.playbook(*command, "--limit=node2,node3").ok().flat
-    assert (output.count(SAME), output.count(OTHER)) == (1, 1)
+    output = fleet.playbook(*command, "--limit=node2,node3").failed(OTHER).flat
+    assert output.count(SAME) == 1

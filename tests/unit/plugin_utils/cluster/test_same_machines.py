@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.des
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.same_machines import (
     machines_in,
     same_machine_warnings,
+    wrong_machines,
 )
 
 NETNS = "metal.nodenet.netns"
@@ -122,6 +123,15 @@ def test_the_warning_names_address_and_node_but_no_jump_host():
 def test_the_address_of_another_node(hosts, warns):
     assert [("which belongs to the Node node1" in text, named) for text, named in warnings(hosts).items()] == (
         [(True, list(hosts)[-1:])] if warns else [])
+    assert list(wrong_machines(machines(hosts), [hosts])) == (list(hosts)[-1:] if warns else [])
+
+
+@pytest.mark.parametrize(("identities", "plays", "refused"), [
+    ("xx", ["ab"], {"a", "b"}), ("xy", ["ab"], set()), (["", ""], ["ab"], set()), ("xx", ["a", "b"], set())])
+def test_equal_destinations_are_refused_only_if_hosts_of_one_play_turn_out_as_one_machine(identities, plays, refused):
+    both = machines({"a": at("gateway"), "b": at("gateway")})
+    read = [machine._replace(identity=identity) for machine, identity in zip(both, identities)]
+    assert wrong_machines(read, map(list, plays)).keys() == refused
 
 
 def test_a_name_with_a_domain_is_its_node_unless_another_one_fits_as_well():
