@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Hosts that can be the same machine get a warning, or a refusal if that is certain. A script takes the place of ssh."""
+"""Hosts that can be one machine get a warning, or a refusal if that is certain. A script takes the place of ssh."""
 
 from __future__ import annotations
 
