@@ -209,7 +209,7 @@ stale_flows:
   sample: [{family: ipv4, protocol: udp, destinations: [10.96.0.10], port: 53, service: 'kube-system/dns:dns',
             reason: 'endpoints removed: 10.244.1.5 port 5353', kept_endpoints: ['10.244.2.7:5353']}]
 is_node:
-  description: V(false), although the host gets rules, as a node without pods.
+  description: V(false). The host gets rules only with O(node_name) or O(remote_src), as a node without pods.
   returned: if O(cluster) has Nodes, and none of them is this host
   type: bool
 followed:

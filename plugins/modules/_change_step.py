@@ -23,7 +23,7 @@ extends_documentation_fragment:
 options:
   step:
     description:
-      - V(check_variables) in a playbook. The other values are in C(roles/node/tasks).
+      - V(check_variables) in a playbook, V(find_node) in the role C(follow). The others are in C(roles/node/tasks).
     type: str
     required: true
   arguments:

@@ -311,7 +311,7 @@ stale_flows:
   type: list
   elements: dict
 is_node:
-  description: V(false), although the host gets rules, as a node without pods.
+  description: V(false).
   returned: if O(cluster) has Nodes, and none of them is this host
   type: bool
 followed:

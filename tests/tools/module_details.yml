@@ -72,7 +72,8 @@ shared:
         node and of the cluster in O(cluster), and Felix's defaults. The result has them in RV(detected).
     node_name:
       - If no Node has that name, the inventory's name and C(ansible_host) of the host select the Node, with or without
-        a domain, or by address. They also do so if this option only repeats the inventory's name.
+        a domain, or by address. Then the addresses of its interfaces do. They also do so if this option only repeats
+        the inventory's name. Without this option, a host that is none of the Nodes in O(cluster) gets no rules.
     insert_mode:
       - V(insert) places the jumps before all other rules. V(append) adds them at the end, and accepts existing jumps at
         any position.
@@ -150,7 +151,8 @@ kube_nat_chains:
   options:
     node_name:
       - If no Node has that name, the inventory's name and C(ansible_host) of the host select the Node, with or without
-        a domain, or by address. They also do so if this option only repeats the inventory's name.
+        a domain, or by address. Then the addresses of its interfaces do. They also do so if this option only repeats
+        the inventory's name. Without this option, a host that is none of the Nodes in O(cluster) gets no rules.
     mode:
       - With V(auto), it is the mode of the kube-proxy that runs on the node. If none answers, the module uses the
         last-applied configuration, the ConfigMap C(kube-system/kube-proxy) in O(cluster), and the rules on the node, in

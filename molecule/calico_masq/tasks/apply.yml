@@ -2,6 +2,7 @@
 - name: Apply masquerading
   metal.nodenet.calico_masq:
     cluster: "{{ pools }}"
+    node_name: "{{ inventory_hostname }}"
     nat_outgoing_address: "{{ nat_outgoing_address | default(omit) }}"
     nat_port_range: "{{ nat_port_range | default(omit) }}"
     interface_filter: "{{ interface_filter | default(omit) }}"

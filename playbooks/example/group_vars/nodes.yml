@@ -18,8 +18,7 @@ node_name: "{{ inventory_hostname }}"
 
 # ---- the change window ----
 
-# A write needs a reviewed plan and a probe. It refuses hosts that are no Nodes, and lost connections that the plan did
-# not show.
+# A write needs a reviewed plan and a probe. It refuses lost connections that the plan did not show.
 nodenet_strict: true
 # The plan pins options, modes, pools and frontends. A write reads the endpoints again before each batch.
 nodenet_current_endpoints: true

@@ -51,7 +51,8 @@ argument_specs:
       node_name: &node_name
         description:
           - Name of this node in the cluster. By default, the host name in lower case. If no Node has that name, the
-            host's name or address in the inventory selects the Node.
+            host's name or address in the inventory, or an address of its interfaces, selects the Node. A host that is
+            no Node gets nothing, so write out the name of a node that has not joined yet.
         type: str
         default: ""
       node_labels: &node_labels

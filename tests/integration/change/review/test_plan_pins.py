@@ -97,7 +97,7 @@ def test_a_refusal_names_what_differs(calico, variables, messages):
 @pytest.mark.play
 def test_the_plan_shows_the_batches_of_the_first_host_also_outside_the_limit(tmp_path, nft_node):
     fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2", "node3"), nft_node), **BASE, nodenet_serial=1)
-    fleet.write("cluster.json", cluster(["10.244.1.5"]))
+    fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=list(fleet.nodes)))
     (tmp_path / "host_vars").mkdir()
     fleet.write("host_vars/node1.yml", {"nodenet_serial": "{{ all_at_once }}", "all_at_once": "100%"})
     fleet.playbook("plan", "--limit=!node1").ok()

@@ -151,7 +151,7 @@ def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path
     markdown = (tmp_path / ".nodenet/plan.md").read_text()
     assert markdown.partition("## Change window\n")[2].partition("\n## ")[0].splitlines()[3:] == [
         "- Inventory: inventory.yml", "- Hosts: all", "- Limit: `!node4`",
-        "- Strict: yes. The write demands a plan and a probe. It refuses hosts that are not Nodes, and losses that "
+        "- Strict: yes. The write demands a plan and a probe. It refuses losses that "
         "this plan does not show",
         "- Batches: 2, then 50%",
         "- Guard:", "  - on node[2-3]: a node rolls back unless it is confirmed within 120 seconds, or a multiple if "

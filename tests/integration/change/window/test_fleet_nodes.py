@@ -98,8 +98,8 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
 def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_path, way):
     site = Site(stack, tmp_path, way)
     export_with(site, nodes=["node1"])
-    assert "cannot be checked" not in site.review().ok().stdout
-    assert heads(site)[0] == ("-", "node node2", "no longer in the cluster", ["node2"])
+    assert "WARNING (node2): not a Node of the cluster" in site.review().ok().stdout
+    assert heads(site)[0] == ("-", "node node2", "no longer in the cluster", [])
     del site.fleet.nodes["node2"]
     site.set()
     assert "does not contact it, so its floating IPs cannot be checked" in site.review().ok().stdout

@@ -23,14 +23,14 @@ VARIABLES = {"nodenet_cluster_file": "cluster.json", "node_prerequisites": False
 
 @pytest.fixture
 def fleet(tmp_path: Path) -> Iterator[Fleet]:
-    """Three hosts, of which the cluster has the first two as Nodes."""
+    """Three nodes."""
     nodes = make_nodes(HOSTS)
     try:
         for at, node in enumerate(nodes.values(), 11):
             node.exec("sysctl", "-q", "-w", "net.ipv6.conf.default.addr_gen_mode=1")
             node.add_interface("eth0", [f"192.0.2.{at}/24"])
         fleet = Fleet(tmp_path, nodes, **VARIABLES)
-        fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+        fleet.write("cluster.json", cluster(["10.244.1.5"], services=2, nodes=HOSTS))
         yield fleet
     finally:
         for node in nodes.values():
@@ -39,7 +39,7 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
 
 def with_endpoints(*addresses: list[str]) -> dict[str, Any]:
     """Return a cluster with one service for each list of endpoints."""
-    objects = cluster([], services=len(addresses))
+    objects = cluster([], services=len(addresses), nodes=HOSTS)
     objects["items"] = [item for item in objects["items"] if item["kind"] != "EndpointSlice"] + [
         endpoint_slice(*endpoints, name=f"web{at}-a", service_name=f"web{at}")
         for at, endpoints in enumerate(addresses)]
@@ -51,16 +51,6 @@ def test_a_strict_window_needs_a_plan_a_probe_and_a_guard(fleet: Fleet) -> None:
     fleet.playbook("apply", nodenet_probes=[], nodenet_commit_confirm=False).failed(
         "nodenet_strict: true needs a reviewed plan", "and a probe", "and a guard", "3 nodes: 3 failed")
     assert fleet.saves() == before
-
-
-@pytest.mark.play
-def test_a_host_that_is_no_node_stops_a_strict_window_before_any_change(fleet: Fleet) -> None:
-    fleet.playbook("plan").ok()
-    before = fleet.saves()
-    fleet.playbook("apply", **PLAN).failed("refused node3 nodenet_strict: this host is not a Node of the cluster")
-    assert fleet.saves() == before
-    fleet.playbook("apply", "--limit", "node1,node2", **PLAN).ok()
-    assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
 
 
 @pytest.mark.play
@@ -85,7 +75,7 @@ def test_a_strict_window_refuses_only_the_losses_that_the_plan_did_not_show(flee
 def test_a_strict_window_refuses_a_loss_that_a_firewall_has_caused_since_the_plan(fleet: Fleet) -> None:
     node = fleet.nodes["node1"]
     node.module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True, node_name="node1")
-    fleet.write("cluster.json", cluster(["10.244.7.7"], services=2))
+    fleet.write("cluster.json", cluster(["10.244.7.7"], services=2, nodes=HOSTS))
     fleet.playbook("plan", "--limit", "node1").ok()
     node.iptables("-A", "OUTPUT", "-d", "10.244.7.0/24", "-j", "DROP")
     fleet.playbook("apply", "--limit", "node1", **PLAN).failed("did not show these lost connections", "→ dropped")
