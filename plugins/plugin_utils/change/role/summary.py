@@ -15,6 +15,7 @@ from ansible import context
 from ansible.utils.display import Display
 
 from ...common.host_notes import HostNotes
+from ...common.node.membership import WITHOUT_NODE
 from ...common.node.role_task import take_notes
 from ...common.report.output import print_report, show_report
 from ...common.runtime.awx import passes_on_statistics
@@ -52,7 +53,8 @@ def end_use(store: ReviewStore, use: ReviewedUse, waits: bool, unreached: Sequen
             _show_command(store)
         return
     # In a real run, the hosts of earlier parts may have been written.
-    [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))], unreached, machines=noted_machines())
+    [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))], unreached,
+                           machines=noted_machines(), without_node=WITHOUT_NODE.all())
     saved: tuple[list[str], str] = [], ""
     if use.own_name:
         saved = _save_as(review, use.report_folder, [use.own_name])
@@ -110,7 +112,7 @@ def add_failed_hosts(use: ReviewedUse, hosts: Iterable[str]) -> None:
 
 def _of_command(store: ReviewStore, unreached: Sequence[str] = ()) -> list[UseReview]:
     return review_uses([RecordedUse(use, read_records(use.name, use.hosts)) for use in store.parts], unreached,
-                       machines=noted_machines())
+                       machines=noted_machines(), without_node=WITHOUT_NODE.all())
 
 
 def _show_command(store: ReviewStore, unreached: Sequence[str] = ()) -> None:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -69,18 +69,19 @@ class UseReview(NamedTuple):
 
 
 def review_uses(uses: Sequence[RecordedUse], unreached: Sequence[str] = (), is_whole: bool = True,
-                machines: Sequence[Machine] = ()) -> list[UseReview]:
+                machines: Sequence[Machine] = (), without_node: Collection[str] = ()) -> list[UseReview]:
     """Return the review of some uses, in their order. There are several only if they contradict each other.
 
     ``unreached``: the hosts of a command that was cut short before they had all records.
     ``is_whole``: the command has no other changes. ``machines``: where its hosts are.
+    ``without_node``: the hosts that it leaves out, because they are no Nodes.
     """
     reviews, first, conflict = [], 0, ""
     for position, recorded in enumerate(uses):
         if found := next(_conflicts(uses[first:position], recorded), ""):
-            reviews.append(_review(uses[first:position], (), is_whole, conflict, machines))
+            reviews.append(_review(uses[first:position], (), is_whole, conflict, machines, without_node))
             first, conflict = position, found
-    return [*reviews, _review(uses[first:], unreached, is_whole, conflict, machines)]
+    return [*reviews, _review(uses[first:], unreached, is_whole, conflict, machines, without_node)]
 
 
 def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[str]:
@@ -97,8 +98,8 @@ def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[s
 
 
 def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: bool, conflict: str,
-            machines: Sequence[Machine]) -> UseReview:
-    hosts = list(dict.fromkeys([*(host for use, records in uses for host in (*use.hosts, *records)), *unreached]))
+            machines: Sequence[Machine], without_node: Collection[str]) -> UseReview:
+    hosts, left_out = _hosts_of(uses, unreached, without_node)
     wrong = wrong_machines(machines, [use.hosts for use, _records in uses])
     changes = [HostChanges(record.host, error=wrong[record.host]) if record.host in wrong else record
                for record in _changes_of_hosts(hosts, uses, unreached)]
@@ -106,6 +107,7 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
     fleet = _judged(changes, max(use.beyond_limit for use, _records in uses), len(changes) == len(hosts), is_whole)
     plays = [batches for use, _records in uses for batches in use.serial_batches]
     fleet.warnings.update(_separated_moves(fleet, plays))
+    fleet.hosts_without_node = left_out
     fleet.same_machines = same_machine_warnings(machines, {record.host for record in changes} - wrong.keys())
     window = describe_window(uses[-1].use.selection, {record.host: record.protections for record in changes
                                                       if record.protections})
@@ -113,6 +115,14 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
     needs_all_hosts = not wrong.keys().isdisjoint(fleet.failed) or any(use.needs_all_hosts for use, _records in uses)
     return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict,
                      needs_all_hosts, uses[-1].use.fail_on, window)
+
+
+def _hosts_of(uses: Sequence[RecordedUse], unreached: Sequence[str],
+              without_node: Collection[str]) -> tuple[list[str], list[str]]:
+    """Return the hosts of a review, and those that it leaves out."""
+    hosts = dict.fromkeys([*(host for use, records in uses for host in (*use.hosts, *records)), *unreached])
+    left_out = set(without_node).difference(*(records for _use, records in uses))
+    return [host for host in hosts if host not in left_out], [host for host in hosts if host in left_out]
 
 
 def _changes_of_hosts(hosts: Sequence[str], uses: Sequence[RecordedUse], unreached: Sequence[str]) -> list[HostChanges]:
