@@ -23,7 +23,7 @@ from ...module_utils.node_state.state import NodeState
 from ...module_utils.node_state.without_rules import state_without_rules
 from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.trace.compare.effects import LOSSES, Effect
-from ..change.judge.gate import Gate
+from ..change.judge.gate import BY_CAUSE, Gate
 from ..change.look.host_steps import HostSteps
 from ..change.role.steps import module_options
 from ..common.bundles.saves import find_node
@@ -119,7 +119,7 @@ class _PreviewHost:
         """Return the gate of the host. The other effects that a module refuses count only if its rules can change."""
         effects = [effect for name, result in results.items() for effect in refused[name]
                    if effect in (LOSSES, Effect.UNKNOWN) or result.get("traffic") or result.get("not_compared")]
-        return Gate([*(effect for effect in gate.refused if effect == LOSSES), *effects], gate.accepted)
+        return Gate([*(effect for effect in gate.refused if effect in (LOSSES, BY_CAUSE)), *effects], gate.accepted)
 
     def _validated(self, module: str, options: Options) -> dict[str, Any]:
         checked = ArgumentSpecValidator(**ARGUMENTS[module]).validate(
