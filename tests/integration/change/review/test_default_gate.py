@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Without a variable, the cause of a loss decides: the cluster is followed, and an edit or a partial export is refused."""
+"""Without a variable, the cause of a loss decides: the cluster is followed, and edits are refused."""
 
 import hashlib
 import json
