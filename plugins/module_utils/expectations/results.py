@@ -71,6 +71,12 @@ class ExpectationRequest(NamedTuple):
         return {"request": as_json(self), "module": module, "options": options}
 
 
+def module_with_objects(runs: Mapping[str, Mapping[str, Any]]) -> str:
+    """Return the module in whose objects the names of expectations are looked up. ``runs``: the options of each."""
+    return next((name for name, options in runs.items() if options.get("cluster") or "services" in options),
+                next(iter(runs)))
+
+
 class Fate(TextEnum):
     """What happens to a connection, whatever is expected."""
 

@@ -61,16 +61,17 @@ class SiteService:
     protocol: str = "TCP"
     node_port: int = 0
 
-    def objects(self, name):
+    def objects(self, path):
+        namespace, _slash, name = (path if "/" in path else f"shop/{path}").partition("/")
         port = {"name": "a", "port": self.port, "protocol": self.protocol}
         addresses = [CLUSTER_IP[version].format(self.number) for version in VERSIONS]
         exposed = {"type": "NodePort", "ports": [{**port, "nodePort": self.node_port}]} if self.node_port else {}
-        yield {"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "shop", "name": name},
+        yield {"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": namespace, "name": name},
                "spec": {"clusterIP": addresses[0], "clusterIPs": addresses, "ipFamilies": ["IPv4", "IPv6"],
                         "ports": [port], **exposed}}
         for version in VERSIONS:
             yield {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": f"IPv{version}",
-                   "metadata": {"namespace": "shop", "name": f"{name}-{version}",
+                   "metadata": {"namespace": namespace, "name": f"{name}-{version}",
                                 "labels": {"kubernetes.io/service-name": name}}, "ports": [port],
                    "endpoints": [_endpoint(address) for address in self.endpoints
                                  if ip_address(address).version == version]}
@@ -147,7 +148,7 @@ class TriedSite:
                                      **{**options, **own})
                 assert not result.get("failed"), result["msg"]
 
-    def set(self, expect, of_hosts=None, **variables):
+    def set(self, expect, of_hosts=None, is_demanded=True, **variables):
         """Write the export and the inventory. As in many real ones, a host's address is a template of its name."""
         self._export()
         common = {
@@ -156,7 +157,8 @@ class TriedSite:
             "ansible_netns_name": "{{ namespaces[inventory_hostname] }}", "ansible_become": False,
             "node_state_dir": str(self.fleet.state_dir("{{ inventory_hostname }}")), "node_cluster": "cluster.json",
             "node_name": "{{ inventory_hostname }}", "node_prerequisites": False, "persistence_units": "never",
-            "nodenet_dir": "reports", "node_expect": expect, "node_probe_expectations": True,
+            "nodenet_dir": "reports", "node_expect": expect,
+            **({"node_probe_expectations": True} if is_demanded else {}),
             "node_calico_nat": "calico_masq" in self.options, "calico_nat_host_ips": False,
             **self._variables_of_options(), **variables}
         hosts = {name: {**({} if name == "node1" else {"calico_nat_floating_ip_mappings": []}),

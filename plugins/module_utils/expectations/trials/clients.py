@@ -52,6 +52,10 @@ class NodeClients:
         choices = self._with_addresses(entry.sources, family)
         return choices or ([[]] if is_here and family in map(family_in, entry.sources) else [])
 
+    def has_client_for(self, entry: EntryTargets) -> bool:
+        """Return whether a connection of an entry can begin on this node."""
+        return any(any(self.choices(entry, family_in(target.address))) for target in entry.targets)
+
     def like_source_of(self, trial: ExpectedTrial) -> list[Source]:
         """Return the pods of a trial's entry that have the family and the pools of its source."""
         entry = next(entry for entry in self._order.entries if entry.expectation.text == trial.entry)
@@ -107,11 +111,6 @@ def count_triable(node: NodeState, request: ExpectationRequest, objects: RunObje
     with suppress(NetfilterError), ExitStack() as cleanup:
         order = TargetFinder(node, request, objects, order).completed_order()
         clients = NodeClients(node, order, cleanup)
-
-        def is_triable(entry: EntryTargets) -> bool:
-            if entry.expectation.source == OUTSIDE:
-                return bool(entry.targets)
-            return any(any(clients.choices(entry, family_in(target.address))) for target in entry.targets)
-
-        return sum(map(is_triable, order.entries))
+        return sum(bool(entry.targets) if entry.expectation.source == OUTSIDE else clients.has_client_for(entry)
+                   for entry in order.entries)
     return 0

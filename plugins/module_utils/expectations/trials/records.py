@@ -89,6 +89,8 @@ class EntryTargets(NamedTuple):
     #: The addresses or networks that ``from`` names, and their Node if it is known.
     sources: Sequence[str] = ()
     source_node: str = ""
+    #: Whether it is no entry of the user: see ``built_in.py``.
+    is_built_in: bool = False
 
 
 class Tally(NamedTuple):
@@ -135,6 +137,8 @@ class ExpectedTrial(NamedTuple):
     #: The ``pod_key`` of another pod that could connect before the write, and those of the pods that could not.
     spare: str = ""
     unfit: tuple[str, ...] = ()
+    #: Whether other clients have not reached the target, so that a short wait is enough unless this one does.
+    is_hopeless: bool = False
 
     @property
     def client(self) -> str:
@@ -199,3 +203,7 @@ class TrialSet(NamedTuple):
     unmet: Sequence[str] = ()
     #: Whether the node has found a broken trial without the controller, and rolls back.
     is_undone: bool = False
+    #: Whether the user has not asked for trials. A lack of pods, rights or ready endpoints then stops no write.
+    is_optional: bool = False
+    #: The labels of the targets that no client of the last batch has reached before its write.
+    hopeless: Sequence[str] = ()

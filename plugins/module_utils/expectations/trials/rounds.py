@@ -28,6 +28,8 @@ _FEWEST = 3
 _AT_ONCE = 12
 #: In this many seconds, the kernel sends a SYN twice.
 _TIMEOUT = 1.5
+#: The seconds for a target that other clients have not reached. Each batch would otherwise wait for it again.
+_SHORT_TIMEOUT = 0.2
 _DATAGRAMS = 3
 #: A failure must show in at least this many rounds.
 _ROUNDS = 3
@@ -40,10 +42,11 @@ _OUT_OF_TIME = Tally(gap="the time was up. Raise nodenet_commit_confirm_timeout"
 
 
 def measure(connection: Connection, target: TrialTarget, may_be_intercepted: bool, before: Tally,
-            deadline: float) -> Tally:
+            deadline: float, is_hopeless: bool = False) -> Tally:
     """Return the result of all rounds. Raises ``OSError``.
 
     ``before``: the result before the write; empty in that phase. ``deadline``: a value of ``time.monotonic``.
+    ``is_hopeless``: the first round is short, and is the only one unless a connection works.
     """
     attempts: list[Attempt] = []
     start, rounds, has_worked = time.monotonic(), 0, bool(before.worked)
@@ -51,7 +54,8 @@ def measure(connection: Connection, target: TrialTarget, may_be_intercepted: boo
     needs_answer = has_worked and not before.has_only_server_failures
     while (round_start := time.monotonic()) < deadline:
         size = _size(target, rounds, has_worked)
-        latest = _round(connection, size, may_be_intercepted, deadline, ends_with_answer=not target.is_searched)
+        latest = _round(connection, size, may_be_intercepted, deadline, not target.is_searched,
+                        _SHORT_TIMEOUT if is_hopeless and not rounds else _TIMEOUT)
         attempts += latest
         rounds += 1
         if gap := _why_undecided(attempts, has_worked):
@@ -62,12 +66,18 @@ def measure(connection: Connection, target: TrialTarget, may_be_intercepted: boo
         if not _failures(latest, tally, needs_answer):
             return tally if len(latest) == size else _OUT_OF_TIME
         can_work = has_worked or bool(tally.worked)
-        is_hopeless = not can_work and tally.failed >= _FEWEST
-        if is_hopeless or (rounds >= _ROUNDS and time.monotonic() - start >= _LASTING):
+        if _is_final(tally, can_work, is_hopeless, rounds, time.monotonic() - start):
             return tally._replace(keeps_failing=True)
         if can_work or target.is_sensitive:
             time.sleep(max(0, round_start + _ROUND_INTERVAL - time.monotonic()))
     return _OUT_OF_TIME
+
+
+def _is_final(tally: Tally, can_work: bool, is_hopeless: bool, rounds: int, seconds: float) -> bool:
+    """Return whether the failures so far are enough."""
+    if not can_work and (is_hopeless or tally.failed >= _FEWEST):
+        return True
+    return rounds >= _ROUNDS and seconds >= _LASTING
 
 
 def _size(target: TrialTarget, earlier_rounds: int, has_worked: bool) -> int:
@@ -80,13 +90,13 @@ def _size(target: TrialTarget, earlier_rounds: int, has_worked: bool) -> int:
 
 
 def _round(connection: Connection, size: int, may_be_intercepted: bool, deadline: float,
-           ends_with_answer: bool) -> list[Attempt]:
+           ends_with_answer: bool, timeout: float) -> list[Attempt]:
     """Open one connection after the other, because a burst can overflow the queue of a server."""
     attempts: list[Attempt] = []
     waiting: set[Future[Attempt]] = set()
     with ThreadPoolExecutor(_AT_ONCE) as threads:
         for number in range(size):
-            newest = threads.submit(attempt, connection, _TIMEOUT, may_be_intercepted and number < _FEWEST,
+            newest = threads.submit(attempt, connection, timeout, may_be_intercepted and number < _FEWEST,
                                     datagrams=_DATAGRAMS)
             wait([newest], _PACE)
             waiting.add(newest)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
+from ...netfilter.errors import NetfilterError
 from ...netfilter.model import IPV4
 from ...sender.attempts import Connection, family_in
 from ...sender.packets import open_socket
@@ -37,12 +38,22 @@ def first_trials(order: TrialSet, choices: Callable[[EntryTargets, str], list[li
             trial = ExpectedTrial(entry.expectation.text, target)
             if target.is_at_new_node:
                 later.append(trial._replace(before=_NOT_MOVED_YET))
-            else:
+                continue
+            trial = trial._replace(is_hopeless=target.label in order.hopeless and not target.is_moving)
+            try:
                 jobs += [(trial, candidates) for candidates in choices(entry, family_in(target.address))]
+            except NetfilterError as error:
+                if not (order.is_optional or entry.is_built_in):
+                    raise
+                later.append(trial._replace(has_client=False, before=Tally(gap=str(error))))
     # The same trials must also fit into the time after the write, when some of them need more rounds.
     deadline = time.monotonic() + order.seconds / 2
     with ThreadPoolExecutor(_AT_ONCE) as threads:
-        return order._replace(trials=[*threads.map(lambda job: _first(job[0], job[1], deadline), jobs), *later])
+        trials = list(threads.map(lambda job: _first(job[0], job[1], deadline), jobs))
+    # Nothing is reported about a built-in connection that the write cannot break, so it is not repeated.
+    built_in = {entry.expectation.text for entry in order.entries if entry.is_built_in}
+    trials = [trial._replace(has_client=trial.has_worked) if trial.entry in built_in else trial for trial in trials]
+    return order._replace(trials=[*trials, *later])
 
 
 def _first(trial: ExpectedTrial, candidates: Sequence[Source], deadline: float) -> ExpectedTrial:
@@ -53,6 +64,7 @@ def _first(trial: ExpectedTrial, candidates: Sequence[Source], deadline: float) 
         own = _with_source(trial, source)
         # One connection shows that the spare may connect.
         sent = own._replace(target=own.target._replace(needs_search=False)) if working else own
+        sent = sent._replace(is_hopeless=not working and (trial.is_hopeless or bool(results)))
         results.append(own._replace(before=_measure(sent, source, TrialPhase.BEFORE, deadline)))
         working = [result for result in results if result.has_worked]
         if len(working) == (1 if trial.target.is_sensitive else 2):
@@ -155,7 +167,8 @@ def _measure(trial: ExpectedTrial, source: Source, phase: str, deadline: float) 
     def run() -> Tally:
         if not trial.has_worked and not _has_route(connection):
             return Tally(gap="the client has no route to it")
-        return measure(connection, trial.target, source.has_own_rules, before, deadline)
+        return measure(connection, trial.target, source.has_own_rules, before, deadline,
+                       trial.is_hopeless and not trial.has_worked)
 
     try:
         return source.run(run)

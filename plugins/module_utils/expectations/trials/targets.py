@@ -17,7 +17,7 @@ from ...reconcile.all_rules import read_all_rules
 from ...sender.attempts import TCP, UDP
 from ...sender.limits import SENSITIVE_PORTS, NetworkAddresses, is_forbidden
 from ..connections import ConnectionFinder, ExpectedConnection, Unresolved
-from ..expectation import NODE_PORT, NODES, OUTSIDE, PODS, Expectation, as_address, as_network
+from ..expectation import CLUSTER_IP, NODE_PORT, NODES, OUTSIDE, PODS, Expectation, as_address, as_network
 from ..layout import ClusterLayout, RunObjects, is_within, of_family
 from ..results import ExpectationRequest, RequestedEntry
 from ..viewpoint import viewpoint_of, with_node_ports
@@ -26,6 +26,7 @@ from .records import EntryTargets, TrialSet, TrialTarget
 #: Of all nodes, or all pods of a headless Service, a node tries so many: its own, then those of the next nodes by name.
 _MOST_ADDRESSES = 4
 _MOST_PEERS = 8
+API_SERVICE = "default/kubernetes"
 
 
 class TargetFinder:
@@ -37,7 +38,8 @@ class TargetFinder:
         self._layout = ClusterLayout(objects.after, request.pods)
         self._node = request.node_among(self._layout.nodes, node.hostname())
         self._view = viewpoint_of(node.read(NETWORK), self._layout, self._node, request)
-        families = [family for family in FAMILIES if len(of_family(self._view.addresses, family)) > 1]
+        has_node_ports = any(entry.expectation.frontend != CLUSTER_IP for entry in request.all_entries)
+        families = [family for family in FAMILIES if has_node_ports and of_family(self._view.addresses, family)[1:]]
         # Without readable rules, the first address is tried. The result says so if it does not work before the write.
         with suppress(NetfilterError):
             self._view = with_node_ports(self._view, [read_all_rules(node, family)[0] for family in families])
@@ -46,15 +48,15 @@ class TargetFinder:
             self._old = ConnectionFinder(ClusterLayout(objects.before, request.pods), self._view)
 
     def completed_order(self) -> TrialSet:
-        """Return the order with its entries, and with what the objects say about pods."""
+        """Return the order with the entries of the request, and with what the objects say about pods."""
         layout, order = self._layout, self._order
         pools, networks = sorted({*order.pools, *layout.pools}), [*order.pod_networks, *layout.wide_pod_networks]
         peers = sorted({*layout.node_by_pod.values()} - {self._node}, key=self._distance)[:_MOST_PEERS]
         known = NetworkAddresses([*pools, *networks])
         networks += [pod for pod, node in layout.node_by_pod.items()
                      if node in (self._node, *peers) and pod not in known]
-        return order._replace(entries=list(map(self._entry, self._request.all_entries)), node=self._node, peers=peers,
-                              pools=pools, pod_networks=networks)
+        return order._replace(entries=[*order.entries, *map(self._entry, self._request.all_entries)], node=self._node,
+                              peers=peers, pools=pools, pod_networks=list(dict.fromkeys(networks)))
 
     def _distance(self, node: str) -> tuple[bool, str]:
         return node < self._node, node
@@ -115,7 +117,24 @@ class TargetFinder:
             return "its break is accepted"
         if new.address in self._order.released:
             return f"the pod of the floating IP {new.address} has left its node, and no node of this run has it"
+        if self._order.is_optional and self._is_emptied(new, old):
+            return "the cluster has no ready endpoint for it"
         return ""
+
+    def _is_emptied(self, new: ExpectedConnection, old: ExpectedConnection) -> bool:
+        """Return whether the objects say that a Service has no pod for this node, although an old one may answer.
+
+        A rollback would keep all other Services on their old endpoints. Missing EndpointSlices are no such statement.
+        Neither are empty ones of the API server, from which the objects come.
+        """
+        frontend = new.frontend
+        if not frontend or frontend.service == API_SERVICE:
+            return False
+        is_draining = new.backends and not self._layout.remaining_endpoints(frontend.service)
+        if is_draining or self._layout.has_no_ready_pods(frontend):
+            return True
+        needs_local_pod = frontend.kind == CLUSTER_IP and frontend.is_local
+        return needs_local_pod and bool(new.backends) and self._ends_here(old) and not self._ends_here(new)
 
     def _target(self, expectation: Expectation, new: ExpectedConnection, old: ExpectedConnection) -> TrialTarget:
         is_sensitive = not {*_ports(new), *_ports(old)}.isdisjoint([*SENSITIVE_PORTS, *self._order.login_ports])

@@ -137,8 +137,13 @@ def _texts_in(addresses: Sequence[Address], family: str) -> tuple[str, ...]:
 
 
 def _is_dns(item: ProxyObject) -> bool:
-    return item.labels.get("k8s-app") == "kube-dns" or (
-        item.namespace == "kube-system" and item.name in ("kube-dns", "coredns"))
+    return is_named_as_dns(f"{item.namespace}/{item.name}", item.labels)
+
+
+def is_named_as_dns(service: str, labels: Mapping[str, object]) -> bool:
+    """Return whether a Service, given as NAMESPACE/NAME, has the name or the label of a cluster's DNS."""
+    return labels.get("k8s-app") == "kube-dns" or (
+        service.startswith("kube-system/") and service.endswith(("/kube-dns", "coredns")))
 
 
 def _cluster_ips(item: ProxyObject, spec: Mapping[str, Any]) -> dict[str, str]:

@@ -55,6 +55,8 @@ class HostRecord:
     #: The steps that a real run has to take, and the warnings about entries without effect if there are none.
     work: list[str] = field(default_factory=list)
     effect_warnings: list[str] = field(default_factory=list)
+    #: The ``TrialSet`` with the built-in connections that the node can try, as JSON; empty if there are none.
+    built_in: str = ""
     #: What the steps besides the modules change, and the state in which they leave the host.
     system_changes: list[SystemChange] = field(default_factory=list)
     end_state: list[HostItem] = field(default_factory=list)

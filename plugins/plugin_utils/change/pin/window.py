@@ -13,6 +13,7 @@ from ansible.utils.display import Display
 
 from ....module_utils.messages import first_names
 from ...common.report.values import first_of
+from ...common.variables.entry_lists import EXPECT
 from ...common.variables.variable_table import VARIABLES
 from ..journal.written import written_so_far
 from ..judge.losses import ShownLosses
@@ -43,6 +44,8 @@ class Window:
         self.plan_name: str = value("nodenet_plan")
         self.batches: list[int | str] = value("nodenet_serial")
         self.tries_connections: bool = value(TRIES)
+        #: Whether a write must stop if its connections cannot be tried.
+        self.demands_trials = self.tries_connections and (TRIES in settings.given or self.is_strict)
         self.has_planned_input = bool(value("nodenet_planned_input") and self.plan_name)
         if self.has_planned_input and self.has_current_endpoints:
             raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
@@ -109,8 +112,9 @@ class Window:
     def _missing_protections(self) -> Iterator[str]:
         if not self.plan_name:
             yield "a reviewed plan: make one with --check or metal.nodenet.plan, and pass it as nodenet_plan"
-        if not (self.probes or self.probe_tasks or self.tries_connections):
-            yield "a probe: set nodenet_probes or nodenet_probe_tasks, or node_probe_expectations"
+        has_entries = TRIES in self.settings.given or self.settings.values.get(EXPECT)
+        if not (self.probes or self.probe_tasks or (self.tries_connections and has_entries)):
+            yield "a probe: set nodenet_probes or nodenet_probe_tasks, or let the write try node_expect"
         if not self.has_guard:
             yield "a guard: remove nodenet_commit_confirm: false"
 

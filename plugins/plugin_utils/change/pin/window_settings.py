@@ -83,7 +83,7 @@ def resolve_settings(variables: Variables, read_serial: Callable[[], list[int | 
     settings, given = WindowSettings({}, {}), []
     for name in _PER_HOST:
         _add(settings, name, _host_value, name, variables)
-    for name in {HAS_GUARD, GUARD_TIMEOUT}.difference(settings.problems):
+    for name in {HAS_GUARD, GUARD_TIMEOUT, TRIES}.difference(settings.problems):
         if given_value(name, variables.read(name)) is not None:
             given.append(name)
     _add(settings, SERIAL, read_serial)

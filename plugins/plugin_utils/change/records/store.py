@@ -40,6 +40,8 @@ class VerdictNotes(NamedTuple):
     unmet: Sequence[str] = ()
     #: See ``Verdict``.
     taken_over: Sequence[str] = ()
+    #: The Services that lose connections, as far as that is accepted.
+    accepted_services: Sequence[str] = ()
 
     @classmethod
     def of(cls, verdict: Verdict) -> VerdictNotes:
@@ -51,14 +53,21 @@ class VerdictNotes(NamedTuple):
                    {floating.address: hosts for floating in verdict.floating_ips if (hosts := _moved_on(floating))},
                    sorted({result.text for result in verdict.expectations
                            if result.grade is not None and result.grade > Grade.UNKNOWN and not result.is_broken}),
-                   sorted(verdict.taken_over))
+                   sorted(verdict.taken_over), _accepted_services(verdict))
 
     def joined(self, later: VerdictNotes) -> VerdictNotes:
         """Return the notes about two verdicts of one run."""
         breaks = [connections for connections in later.accepted_breaks if connections not in self.accepted_breaks]
         return VerdictNotes([*self.accepted_breaks, *breaks], sorted({*self.released, *later.released}),
                             {**self.moves, **later.moves}, sorted({*self.unmet, *later.unmet}),
-                            sorted({*self.taken_over, *later.taken_over}))
+                            sorted({*self.taken_over, *later.taken_over}),
+                            sorted({*self.accepted_services, *later.accepted_services}))
+
+
+def _accepted_services(verdict: Verdict) -> list[str]:
+    accepted = [harm for harm in verdict.harms if harm.ruling == Ruling.ACCEPTED]
+    return sorted({name for harm in accepted
+                   for name in (harm.subject, *(change.service_name for change in harm.connections)) if name})
 
 
 def _moved_on(floating: FleetFloatingIP) -> list[str]:

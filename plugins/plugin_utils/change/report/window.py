@@ -76,7 +76,7 @@ def _guard(given: Container[str], value: _Value) -> Iterator[str]:
 
 
 def _probes(value: _Value) -> Iterator[str]:
-    if value("node_probe_expectations"):
+    if value("node_probe_expectations") and value("node_expect"):
         yield "the connections of node_expect, before and after the write"
     yield from (step["text"] for step in value("nodenet_probes"))
     if file := value("nodenet_probe_tasks"):

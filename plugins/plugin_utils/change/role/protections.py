@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides which protections a use of a role can have. The guard is on unless the variables or the play rule it out."""
+"""Decides which protections a use of a role can have. Guard and trials are on unless something rules them out."""
 
 from __future__ import annotations
 
@@ -29,16 +29,16 @@ def window_of_use(settings: WindowSettings, variables: Variables, modules: Seque
     """Return the settings without the protections that a use cannot have."""
     if is_removal:
         # A removal is meant to end the connections, and deletes the agent that a guard would need.
-        return settings.only([SERIAL]).with_values({HAS_GUARD: False})
+        return settings.only([SERIAL]).with_values({HAS_GUARD: False, TRIES: False})
     if not modules:
         # Probes and connections need rules, which a node that is being prepared does not have.
-        settings = settings.only([SERIAL, HAS_GUARD, GUARD_TIMEOUT, "nodenet_plan"])
+        settings = settings.only([SERIAL, HAS_GUARD, GUARD_TIMEOUT, "nodenet_plan"]).with_values({TRIES: False})
     if not is_pinned:
         settings = settings.with_values({"nodenet_plan": ""})
     names = dict.fromkeys(name for module in modules for name in (role_variables(module)["guard"], "node_guard"))
     own_guard = next((name for name in names if variables.read(name)), "")
     if not (demand := _demand(settings)) and settings.play.free_strategy:
-        return settings.with_values({HAS_GUARD: False, **_PROBES})
+        return settings.with_values({HAS_GUARD: False, TRIES: False, **_PROBES})
     if own_guard and not demand:
         return settings.with_values({HAS_GUARD: False})
     if own_guard and settings.values.get(HAS_GUARD):
@@ -49,7 +49,7 @@ def window_of_use(settings: WindowSettings, variables: Variables, modules: Seque
 
 def _demand(settings: WindowSettings) -> str:
     """Return the variable with which the user has asked for batches under a guard; an empty text if none has."""
-    names = ["nodenet_strict", TRIES, *([HAS_GUARD] if HAS_GUARD in settings.given else [])]
+    names = ["nodenet_strict", *(name for name in (TRIES, HAS_GUARD) if name in settings.given)]
     return next((name for name in names if settings.values.get(name)), "")
 
 

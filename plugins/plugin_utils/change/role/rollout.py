@@ -69,7 +69,8 @@ def _assign_batches(store: ReviewStore, use: ReviewedUse, writing: _Hosts, chang
     """Put the batch of each host into its record. Return the most waves that a batch has."""
     hosts = [host for host in order if host in writing]
     limits = limits_of(writing[hosts[0]][1].window_settings)
-    batches = batches_of(hosts, changes, store.verdict_notes.moves.values(), limits, use.written_batches)
+    ranked = {host: _with_built_in(changes[host], writing[host][0]) for host in hosts if host in changes}
+    batches = batches_of(hosts, ranked, store.verdict_notes.moves.values(), limits, use.written_batches)
     for position, batch in enumerate(batches):
         title = f"batch {position + 1} of {len(batches)}, {compact_hosts(batch)}"
         for host in batch:
@@ -78,6 +79,11 @@ def _assign_batches(store: ReviewStore, use: ReviewedUse, writing: _Hosts, chang
     if any(ChangeKind.of(changes[host]) == ChangeKind.EDIT for host in hosts):
         use.written_batches += len(batches)
     return max(RunningBatch(batch, limits.forks).waves for batch in batches)
+
+
+def _with_built_in(changes: HostChanges, record: HostRecord) -> HostChanges:
+    """Return the changes of a host, with its built-in connections as one more entry that a canary can try."""
+    return changes._replace(joint=changes.joint._replace(triable=changes.joint.triable + bool(record.built_in)))
 
 
 def _waiting_hosts(review: str, hosts: Sequence[str]) -> _Hosts:
@@ -93,14 +99,17 @@ def batches_result(review: str, hosts: Sequence[str]) -> dict[str, Any]:
     return {"canary": {host: batch.title for host, batch in batches.items() if batch.is_first},
             "later": {host: batch.title for host, batch in batches.items() if not batch.is_first},
             "forks": min((settings.window_settings.play.forks for settings in all_settings), default=1),
-            "write": _write_tasks(all_settings), "has_moves": bool(ReviewStore.read().verdict_notes.moves)}
+            "write": _write_tasks(waiting), "has_moves": bool(ReviewStore.read().verdict_notes.moves)}
 
 
-def _write_tasks(all_settings: Sequence[HostSettings]) -> str:
+def _write_tasks(hosts: _Hosts) -> str:
     """Return the name of the shortest file of tasks that has the checks of all hosts."""
-    if any(map(can_try, all_settings)):
-        return "checked_write"
-    has_probes = any(settings.window.probes or settings.window.probe_tasks for settings in all_settings)
+    for record, settings in hosts.values():
+        # A second look can find built-in connections that the first has not.
+        looks_again = record.missing or settings.window.has_current_endpoints
+        if can_try(record, settings) or (looks_again and settings.window.tries_connections):
+            return "checked_write"
+    has_probes = any(settings.window.probes or settings.window.probe_tasks for _record, settings in hosts.values())
     return "probed_write" if has_probes else "write"
 
 

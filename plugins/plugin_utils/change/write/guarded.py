@@ -27,6 +27,7 @@ from ..journal import records
 from ..journal.entries import JournalStep, current_entries, enter
 from ..journal.permission import JournalBatch, why_not
 from ..look.connection import reconnect
+from ..look.host_record import HostRecord
 from ..look.host_settings import PERSISTENCE, HostSettings
 from ..look.host_steps import GUARD, failure_of_execution
 from ..look.modules import NodeModules
@@ -49,10 +50,14 @@ def announce_run(run_id: str, seconds: int, commands: Sequence[str]) -> None:
                       f"{seconds} seconds after its change began. To undo the whole run:", *commands]))
 
 
-def can_try(settings: HostSettings) -> bool:
+def can_try(record: HostRecord, settings: HostSettings) -> bool:
     """Return whether a host has connections to try. A strict window refuses a write in which none has worked."""
     window = settings.window
-    return window.tries_connections and bool(settings.expectations.entries or window.is_strict)
+    if not window.demands_trials and all(settings.steps[name].values.get("state") == "absent"
+                                         for name in settings.modules):
+        # Like a removal, this is meant to end connections.
+        return False
+    return window.tries_connections and bool(record.built_in or settings.expectations.entries or window.is_strict)
 
 
 def begin_write(modules: NodeModules) -> dict[str, Any]:
@@ -60,7 +65,8 @@ def begin_write(modules: NodeModules) -> dict[str, Any]:
     record, window, changes = modules.record, modules.settings.window, judged_changes(modules)
     running, start = running_batch(), time.monotonic()
     batch, is_guarded = RunningBatch.of(running), record.changes_traffic and window.has_guard
-    has_trials = record.changes_traffic and can_try(modules.settings) and ChangeKind.of(changes) < ChangeKind.NO_RULES
+    has_trials = (record.changes_traffic and can_try(record, modules.settings)
+                  and ChangeKind.of(changes) < ChangeKind.NO_RULES)
     probes, probe_tasks = (window.probes, window.probe_tasks) if record.changes_traffic else ([], "")
     seconds = max(LEAST_SECONDS, window.guard_seconds(batch.waves) / batch.waves * _SHARE_OF_GUARD)
     if has_trials and (error := try_before(modules, changes, seconds)):

@@ -82,6 +82,12 @@ def senders_of_batch() -> list[SenderTrials]:
     return list(map(_read, sorted(_folder().glob(f"{_OPEN}/*.trials"))))
 
 
+def senders_of_last_batch() -> list[SenderTrials]:
+    """Return those of the last batch with trials before the running one."""
+    numbers = [int(path.name) for path in _folder().glob("[0-9]*")]
+    return list(map(_read, _folder().glob(f"{max(numbers)}/*.trials"))) if numbers else []
+
+
 def put_senders_aside() -> None:
     """Keep the senders of the last batch only for the summary."""
     with suppress(FileNotFoundError):

@@ -38,6 +38,7 @@ from ....common.report.host_ranges import compact_hosts
 from ....common.report.values import first_of
 from ...report.entries import counted_as
 from .batch import SenderKind, SenderTrials
+from .built_in import about_built_in, built_in_trials, without_built_in
 
 
 class TriedState(TextEnum):
@@ -54,6 +55,7 @@ class TriedState(TextEnum):
 
 def why_not_writable(senders: Sequence[SenderTrials]) -> str:
     """Return why the batch must not be written; empty if it may."""
+    senders = list(map(without_built_in, senders))
     trying = [sender for sender in senders if any(not trial.before.gap for trial in sender.order.trials)]
     if any(sender.kind != SenderKind.WRITER for sender in trying):
         return ""
@@ -68,7 +70,9 @@ def why_not_writable(senders: Sequence[SenderTrials]) -> str:
 def why_not_confirmed(senders: Sequence[SenderTrials]) -> str:
     """Return why the batch must be undone; empty if it may be confirmed."""
     if broken := why_broken(senders):
-        return broken
+        # No entry of the user explains why such a connection is tried.
+        is_built_in = any(trial.is_broken for sender in senders for _service, trial in built_in_trials(sender))
+        return broken + (" (each write tries this, unless node_probe_expectations is false)" if is_built_in else "")
     return first_of((f"{sender.name} could not try its connections after the write: {reason}"
                      for sender, trial in _trials(senders) if (reason := _why_unrepeated(sender, trial))), ". ")
 
@@ -116,13 +120,20 @@ def lacks_evidence(senders: Sequence[SenderTrials]) -> bool:
 
 
 def had_no_connection(senders: Sequence[SenderTrials]) -> bool:
-    """Return whether a batch had trials, but none that its write could break.
+    """Return whether a batch had trials of the user's entries, but no trial that its write could break.
 
     The connections of others count only if its hosts have none of their own: they may pass a node that has no rules.
     """
     trials = list(_trials(senders))
     own = [trial for sender, trial in trials if sender.kind == SenderKind.WRITER and trial.has_client]
-    return bool(trials) and not any(trial.has_worked for trial in own or [trial for _sender, trial in trials])
+    has_entries = any(without_built_in(sender).order.trials for sender in senders)
+    return has_entries and not any(trial.has_worked for trial in own or [trial for _sender, trial in trials])
+
+
+def unreached_targets(senders: Sequence[SenderTrials]) -> list[str]:
+    """Return the labels of the targets that clients have tried before the write, and that none has reached."""
+    tried = [trial for _sender, trial in _trials(senders) if trial.has_client or trial.source]
+    return sorted({trial.target.label for trial in tried} - {trial.target.label for trial in tried if trial.has_worked})
 
 
 @dataclass
@@ -208,6 +219,10 @@ class _EntrySummary:
 
 def summarise_trials(senders: Sequence[SenderTrials]) -> list[str]:
     """Return the count of the expectations, and lines about those that fail or were not tried."""
+    return [*_about_expectations(list(map(without_built_in, senders))), *about_built_in(senders)]
+
+
+def _about_expectations(senders: Sequence[SenderTrials]) -> list[str]:
     expectations = {entry.expectation.text: entry.expectation for sender in senders for entry in sender.order.entries}
     summaries = _by_entry(senders)
     writers = {sender.host for sender in senders if sender.kind == SenderKind.WRITER}
@@ -215,7 +230,7 @@ def summarise_trials(senders: Sequence[SenderTrials]) -> list[str]:
     counts = Counter(summaries[text].state for text in expectations)
     states = ", ".join(f"{counts[state]} {state.value}" for state in TriedState if counts[state])
     if not expectations:
-        return ["No connection was tried, because node_expect has no entries"] if senders else []
+        return []
     return [f"{counted_as(len(expectations), 'expectation', 'expectations')}: {re.sub('^1 work', '1 works', states)}",
             *(f"  {line}" for line in (*notes, *_about_handshakes(senders)))]
 

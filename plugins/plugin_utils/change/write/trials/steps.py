@@ -39,9 +39,10 @@ from ...look.host_steps import plain, with_cached_cluster
 from ...look.modules import NodeModules
 from ...records.host_changes import HostChanges
 from ...records.store import ReviewStore
-from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch
+from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch, senders_of_last_batch
+from .built_in import selected_entries
 from .independent import with_independent_trials
-from .results import effect_of_rollback, why_not_confirmed, why_not_writable, with_earlier_results
+from .results import effect_of_rollback, unreached_targets, why_not_confirmed, why_not_writable, with_earlier_results
 from .traced import entries_with_new_source, unchanged_entries
 from .witnesses import order_of_controller, orders_of_witnesses
 
@@ -56,7 +57,12 @@ def try_before(modules: NodeModules, record: HostChanges, seconds: float) -> str
     notes, paths, outlook = ReviewStore.read().verdict_notes, record.joint.paths, record.joint.outlook
     detect_local = sent.get(KUBE_PROXY, {}).get("detect_local")
     held = outlook.after.get(FLOATING_IPS, {}) if outlook else {}
-    order = TrialSet(seconds, pools=_pools(record), pod_networks=valid_networks(value_at(detect_local, "cidrs")),
+    found = from_json(modules.record.built_in) if modules.record.built_in else TrialSet(0)
+    own = [entry.expectation for entry in modules.settings.expectations.own if entry.is_selected]
+    order = TrialSet(seconds, selected_entries(found.entries, own, notes), node=found.node,
+                     pools=sorted({*_pools(record), *found.pools}),
+                     pod_networks=[*valid_networks(value_at(detect_local, "cidrs")), *found.pod_networks],
+                     is_optional=not window.demands_trials, hopeless=unreached_targets(senders_of_last_batch()),
                      accepted=notes.accepted_breaks, moving=list(notes.moves), released=notes.released,
                      arriving=[address for address in notes.moves if address in held], unmet=notes.unmet,
                      login_ports=login_ports(modules), unchanged=unchanged_entries(paths),
@@ -170,8 +176,7 @@ def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str) -> 
     is_first = phase == TrialPhase.BEFORE
     if modules is None or sender.kind == SenderKind.CONTROLLER:
         order = first_trials(sender.order, _controller) if is_first else later_trials(sender.order, phase, _no_pods)
-    elif not (sender.request if is_first else any(trial.has_client for trial in sender.order.trials)):
-        # The node has nothing to send.
+    elif not _has_something_to_send(sender, is_first):
         order = sender.order
     else:
         request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
@@ -186,6 +191,12 @@ def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str) -> 
         sender = sender._replace(pod_names={trial.source: names[trial.source] for trial in order.trials
                                             if trial.source in names})
     return sender._replace(order=order, phases=[*sender.phases, TrialPhase(phase)])
+
+
+def _has_something_to_send(sender: SenderTrials, is_first: bool) -> bool:
+    if is_first:
+        return bool(sender.request or sender.order.entries)
+    return any(trial.has_client for trial in sender.order.trials)
 
 
 def _controller(_entry: EntryTargets, _family: str) -> list[list[Source]]:

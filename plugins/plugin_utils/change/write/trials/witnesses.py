@@ -24,7 +24,7 @@ def order_of_controller(writers: Sequence[TrialSet]) -> TrialSet:
     """Return the entries with ``from: outside``. ``writers``: the orders of the batch's hosts."""
     entries = [entry._replace(targets=[target for target in entry.targets if not target.is_at_new_node])
                for order in writers for entry in order.entries if entry.expectation.source == OUTSIDE]
-    return TrialSet(min(order.seconds for order in writers), _joined(entries))
+    return TrialSet(min(order.seconds for order in writers), _joined(entries), hopeless=writers[0].hopeless)
 
 
 def orders_of_witnesses(writers: Sequence[TrialSet], others: Sequence[OtherHost]) -> dict[str, TrialSet]:
@@ -46,7 +46,7 @@ def orders_of_witnesses(writers: Sequence[TrialSet], others: Sequence[OtherHost]
 
 
 def _shared_order(writers: Sequence[TrialSet]) -> TrialSet:
-    return TrialSet(min(order.seconds for order in writers),
+    return TrialSet(min(order.seconds for order in writers), hopeless=writers[0].hopeless,
                     pools=sorted({pool for order in writers for pool in order.pools}),
                     pod_networks=sorted({network for order in writers for network in order.pod_networks}))
 
@@ -56,7 +56,8 @@ def arriving_entries(writers: Sequence[TrialSet]) -> list[EntryTargets]:
     # A host that is not written yet does not know the new address of a Service.
     return _joined(entry._replace(targets=[target._replace(old_address="", old_port=0) for target in entry.targets
                                            if target.passes_here])
-                   for order in writers for entry in order.entries if entry.expectation.source != OUTSIDE)
+                   for order in writers for entry in order.entries
+                   if entry.expectation.source != OUTSIDE and not entry.is_built_in)
 
 
 def _joined(entries: Iterable[EntryTargets]) -> list[EntryTargets]:

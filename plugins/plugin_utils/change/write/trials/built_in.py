@@ -1,0 +1,56 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Selects the built-in connections that a write tries, and reports on them apart from the user's expectations."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+
+from .....module_utils.expectations.expectation import PODS, Expectation
+from .....module_utils.expectations.trials.records import EntryTargets, ExpectedTrial
+from ....common.report.host_ranges import compact_hosts
+from ....common.report.values import first_of
+from ...records.store import VerdictNotes
+from .batch import SenderTrials
+
+
+def selected_entries(found: Sequence[EntryTargets], own: Sequence[Expectation],
+                     notes: VerdictNotes) -> list[EntryTargets]:
+    """Return the entries without those whose loss is accepted, and those that an entry of the user replaces."""
+    accepted = {text for text, _label in notes.accepted_breaks}
+    replacing = [entry.target for entry in own if entry.source == PODS or entry.text in accepted]
+    excluded = {*notes.accepted_services, *(target.name or target.address for target in replacing)}
+    return [entry for entry in found
+            if excluded.isdisjoint([entry.expectation.target.name, *(target.address for target in entry.targets)])]
+
+
+def built_in_trials(sender: SenderTrials) -> Iterator[tuple[str, ExpectedTrial]]:
+    """Yield the built-in trials of a sender, each with its Service."""
+    services = {entry.expectation.text: entry.expectation.target.name
+                for entry in sender.order.entries if entry.is_built_in}
+    return ((services[trial.entry], trial) for trial in sender.order.trials if trial.entry in services)
+
+
+def without_built_in(sender: SenderTrials) -> SenderTrials:
+    """Return a sender with only the entries and trials of the user."""
+    entries = [entry for entry in sender.order.entries if not entry.is_built_in]
+    others = {trial.entry for _service, trial in built_in_trials(sender)}
+    trials = [trial for trial in sender.order.trials if trial.entry not in others]
+    return sender._replace(order=sender.order._replace(entries=entries, trials=trials))
+
+
+def about_built_in(senders: Sequence[SenderTrials]) -> list[str]:
+    """Return one line about the Services that no pod of a node has reached before its write; none if there is none."""
+    hosts: dict[str, set[str]] = defaultdict(set)
+    reasons: dict[str, str] = {}
+    for sender in senders:
+        trials = list(built_in_trials(sender))
+        working = {service for service, trial in trials if trial.has_worked}
+        for service, trial in trials:
+            if service not in working:
+                hosts[service].add(sender.name)
+                reasons.setdefault(service, trial.before.gap or f"it {trial.before.error}")
+    texts = [f"{service} on {compact_hosts(sorted(hosts[service]))} ({reasons[service]})" for service in sorted(hosts)]
+    return [f"Not checked, because no pod could connect before the write: {first_of(texts, '; ')}"] if texts else []
