@@ -206,11 +206,3 @@ def test_a_strict_window_needs_a_plan_only_for_the_write():
 def test_a_misspelled_value_does_not_switch_strictness_off():
     with pytest.raises(AnsibleActionFail, match="nodenet_strict: 'ture' is neither true nor false"):
         check_playbook_values(play("apply", {"nodenet_strict": "ture"}))
-
-
-@pytest.mark.parametrize(("is_strict", "is_node", "is_refused"), [
-    (True, False, True), (True, True, False), (True, None, False), (False, False, False)])
-def test_a_strict_window_refuses_a_host_that_is_no_node(is_strict, is_node, is_refused):
-    unpinned = Window(settings(nodenet_strict=is_strict))
-    problem = unpinned.node_problem("node1", {"kube_nat_chains": {"is_node": is_node}}, modules())
-    assert problem.startswith("nodenet_strict: this host is not a Node of the cluster") if is_refused else not problem

@@ -21,8 +21,6 @@ from .enforce import CheckedModules, EnforcedPlan
 from .plan_file import PLAN_AGAIN
 from .window_settings import GUARD_TIMEOUT, HAS_GUARD, TRIES, WindowSettings
 
-_NO_NODE = ("nodenet_strict: this host is not a Node of the cluster. If it is one, set node_name. Otherwise leave it "
-            "out with nodenet_hosts or --limit")
 _read_plan = cache(EnforcedPlan)
 
 
@@ -70,8 +68,6 @@ class Window:
 
     def node_problem(self, host: str, results: Mapping[str, Mapping[str, Any]], modules: CheckedModules) -> str:
         """Return why a host must not be changed; empty if it may. ``results``: those of its modules in check mode."""
-        if self.is_strict and any(result.get("is_node") is False for result in results.values()):
-            return _NO_NODE
         problem = self.plan.node_problem(host, results, modules, self.settings.play.is_only_use) if self.plan else ""
         return problem and problem + self.about_play(host)
 

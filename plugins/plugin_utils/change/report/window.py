@@ -55,8 +55,7 @@ def describe_protections(settings: WindowSettings) -> dict[str, list[str]]:
 
 def _strict(value: _Value) -> Iterator[str]:
     if value("nodenet_strict"):
-        yield ("yes. The write demands a plan and a probe. It refuses hosts that are not Nodes, and losses that "
-               "this plan does not show")
+        yield "yes. The write demands a plan and a probe. It refuses losses that this plan does not show"
     else:
         yield "no"
 
