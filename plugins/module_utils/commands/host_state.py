@@ -12,9 +12,9 @@ from typing import Any
 
 from ..option_table import OptionTable, option
 from ..state_dir import read_text
+from ..sysctl_files import path_of, saved_value
 from ..system.changes import file_value
 from ..system.end_state import ABSENT, ItemKind, presence
-from ..system.sysctl_files import path_of, saved_value
 from ..system.units import state_at_boot, state_now
 from .node_agent import archive_hash
 from .prepare_node import br_netfilter_state, tool_state

@@ -16,11 +16,11 @@ from ..netfilter.kernel.process import find_tool, run_tool
 from ..option_table import OptionTable, option
 from ..state_dir import read_text
 from ..stored.format import StateError
+from ..sysctl_files import override_warnings, path_of, saved_value, with_value
 from ..system.advertisements import advertised_links
 from ..system.changes import SystemChanges
 from ..system.end_state import ABSENT, END_STATE, PRESENT, HostItem, ItemKind, presence
 from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, ServiceRules, needs_route_localnet, read_service_rules
-from ..system.sysctl_files import override_warnings, path_of, saved_value, with_value
 from ..system.system_change import KERNEL_MODULE, SYSCTL
 
 #: The key of a result that asks the action plugin for packages. The module has then changed nothing.

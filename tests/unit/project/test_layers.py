@@ -28,7 +28,7 @@ _LAYERS = (
     ("kube_proxy", "felix", "sender"),
     ("cluster",),
     ("reconcile",),
-    ("runtime_files",),
+    ("runtime_files", "sysctl_files"),
     ("state_dir", "trace"),
     ("stored", "node_state"),
     ("netfilter",),

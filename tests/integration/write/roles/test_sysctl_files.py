@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.system.sysctl_files import override_warnings, with_value
+from ansible_collections.metal.nodenet.plugins.module_utils.sysctl_files import override_warnings, with_value
 
 SYSTEMD_SYSCTL = "/usr/lib/systemd/systemd-sysctl"
 FORWARD = "net.ipv4.ip_forward"

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-from ..state_dir import read_text
-from ..stored.format import StateError
+from .state_dir import read_text
+from .stored.format import StateError
 
 #: Of files with the same name, systemd-sysctl reads only the one in the first directory.
 BOOT_DIRECTORIES = ("/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d", "/usr/lib/sysctl.d", "/lib/sysctl.d")
