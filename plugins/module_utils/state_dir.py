@@ -50,6 +50,8 @@ GUARD = "guard"
 PREVIOUS = "previous"
 #: The options of the program that follows the cluster, its credentials, and the objects that it has followed.
 FOLLOW = "follow"
+#: Exists if the node wants the sysctl route_localnet after a boot. Its text is only for readers.
+LOCALNET = "route-localnet"
 LOCK = "lock"
 LOG = "guard.log"
 

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from .state_dir import read_text
 from .stored.format import StateError
 
+DEFAULT_FILE = "/etc/sysctl.d/90-nodenet.conf"
 #: Of files with the same name, systemd-sysctl reads only the one in the first directory.
 BOOT_DIRECTORIES = ("/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sysctl.d", "/usr/lib/sysctl.d", "/lib/sysctl.d")
 #: systemd-sysctl reads this file only through a link. ``sysctl --system`` and tuned apply it last.
@@ -63,6 +64,20 @@ def with_value(text: str, name: str, value: str) -> str:
     if not is_set:
         lines.append(f"{name}={value}")
     return "\n".join(lines) + "\n"
+
+
+def without_line(text: str, line: str) -> str:
+    """Return the text of a file without one line."""
+    return "".join(kept for kept in text.splitlines(keepends=True) if kept.rstrip("\n") != line)
+
+
+def files_that_set(name: str, value: str, own: tuple[str, str]) -> list[str]:
+    """Return the files for the boot that give a sysctl this value. ``own``: a file and its line that does not count."""
+    own_file, own_line = own
+    return [path for path in dict.fromkeys((*_boot_files(BOOT_DIRECTORIES, own_file), SYSCTL_CONF, own_file))
+            for assignment in _assignments(_readable_text(path))
+            if assignment.value == value and _matches(assignment.key, path_of(name))
+            and (os.path.realpath(path), assignment.line) != (os.path.realpath(own_file), own_line)]
 
 
 def override_warnings(values: Mapping[str, str], own_file: str, own_text: str,

@@ -19,15 +19,14 @@ description:
 options:
   state:
     description:
-      - V(absent) removes O(sysctl_file) and O(modules_file), and changes nothing else.
+      - V(absent) removes O(sysctl_file) and O(modules_file), and switches C(route_localnet) off.
     type: str
     choices: [present, absent]
     default: present
   stage:
     description:
-      - Whether another task writes the service rules. It matters for O(route_localnet=auto) on a node without them.
-      - V(alone) sets the sysctl there. V(before_rules) leaves it to a later task with V(after_rules), which sets only
-        this sysctl, and only if the rules need it.
+      - Whether another task writes the service rules.
+      - V(before_rules) leaves C(route_localnet) to a later task with V(after_rules), which does nothing else.
     type: str
     choices: [alone, before_rules, after_rules]
     default: alone
@@ -57,17 +56,19 @@ options:
     type: bool
     default: true
   ipv6_forwarding:
-    description: Switch on IPv6 forwarding, and keep the routes from router advertisements.
+    description: Switch on IPv6 forwarding, and keep the routes from router advertisements. By default, O(has_ipv6).
     type: bool
-    default: true
+  has_ipv6:
+    description: Whether the cluster has IPv6, if that is known.
+    type: bool
   bridge_nf_call:
     description: Let iptables see the packets on bridges.
     type: bool
     default: true
   route_localnet:
     description:
-      - Whether to set C(net.ipv4.conf.all.route_localnet). With V(auto), the next three options and the node's service
-        rules decide.
+      - Whether to set C(net.ipv4.conf.all.route_localnet) while the service rules allow it. With V(auto),
+        O(localhost_nodeports) decides.
     type: str
     choices: [auto, always, never]
     default: auto
@@ -81,7 +82,14 @@ options:
     elements: str
     default: []
   localhost_nodeports:
+    description: By default, whether the last run of M(metal.nodenet.kube_nat_chains) has set or detected that option.
+    type: bool
+  state_dir:
     description: As for M(metal.nodenet.kube_nat_chains).
+    type: path
+    default: /var/lib/nodenet
+  has_agent:
+    description: Note in O(state_dir) that the node agent sets C(route_localnet) after a boot.
     type: bool
     default: true
   sysctl_file:

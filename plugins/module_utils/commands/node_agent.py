@@ -29,6 +29,7 @@ from ..state_dir import (
     DEFAULT_PATH,
     FOLLOW,
     GUARD,
+    LOCALNET,
     LOCK,
     LOG,
     PENDING,
@@ -212,7 +213,7 @@ def _remove_files(state_dir: StateDir) -> list[str]:
     """Remove all files of the collection. Return the names of other files, which stay. Needs the lock."""
     for folder in (AGENT, CACHE, APPLIED, PENDING, GUARD, PREVIOUS, FOLLOW):
         shutil.rmtree(state_dir.file(folder), ignore_errors=True)
-    for name in (LOG, LOCK):
+    for name in (LOCALNET, LOG, LOCK):
         state_dir.remove(name)
     try:
         foreign = sorted(os.listdir(state_dir.path))

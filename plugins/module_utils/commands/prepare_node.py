@@ -11,16 +11,29 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ..netfilter.errors import NetfilterError, ToolError
+from ..agent.earlier_runs import read_earlier_runs
+from ..kube_proxy.detect.past_runs import PastRun, past_runs
+from ..netfilter.errors import ToolError
 from ..netfilter.kernel.process import find_tool, run_tool
 from ..option_table import OptionTable, option
-from ..state_dir import read_text
+from ..reconcile.iptables.route_localnet import LoopbackRules
+from ..reconcile.origin import Origin
+from ..reconcile.owner import SERVICE_MODULE
+from ..state_dir import DEFAULT_PATH, StateDir, read_text
 from ..stored.format import StateError
-from ..sysctl_files import override_warnings, path_of, saved_value, with_value
+from ..sysctl_files import DEFAULT_FILE, override_warnings, path_of, saved_value, with_value
 from ..system.advertisements import advertised_links
 from ..system.changes import SystemChanges
 from ..system.end_state import ABSENT, END_STATE, PRESENT, HostItem, ItemKind, presence
-from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, ServiceRules, needs_route_localnet, read_service_rules
+from ..system.localnet import (
+    AFTER_RULES,
+    ALONE,
+    BEFORE_RULES,
+    LocalnetRequest,
+    PlannedRun,
+    asks_for_localhost,
+    reconcile_localnet,
+)
 from ..system.system_change import KERNEL_MODULE, SYSCTL
 
 #: The key of a result that asks the action plugin for packages. The module has then changed nothing.
@@ -44,15 +57,25 @@ class PrepareOptions(OptionTable):
     nftables: bool = option("bool", False)
     br_netfilter: bool = option("bool", True)
     ip_forward: bool = option("bool", True)
-    ipv6_forwarding: bool = option("bool", True)
+    #: None: ``has_ipv6`` decides, which says whether the cluster has IPv6. That is None if it is unknown.
+    ipv6_forwarding: bool | None = option("bool")
+    has_ipv6: bool | None = option("bool")
     bridge_nf_call: bool = option("bool", True)
     route_localnet: str = option("str", "auto", choices=["auto", "always", "never"])
-    #: The action plugin turns ``route_localnet=auto`` into ``never`` if these three rule the sysctl out.
+    #: The action plugin combines these three in the last one. None: the node knows whether it was set or detected.
     layout: str = option("str", "auto")
     nodeport_addresses: Sequence[str] = option("list", [], elements="str")
-    localhost_nodeports: bool = option("bool", True)
-    sysctl_file: str = option("path", "/etc/sysctl.d/90-nodenet.conf")
+    localhost_nodeports: bool | None = option("bool")
+    state_dir: str = option("path", DEFAULT_PATH)
+    #: False if the run removes the state directory.
+    has_agent: bool = option("bool", True)
+    sysctl_file: str = option("path", DEFAULT_FILE)
     modules_file: str = option("path", "/etc/modules-load.d/nodenet.conf")
+
+    @property
+    def forwards_ipv6(self) -> bool:
+        """Whether the run switches IPv6 forwarding on."""
+        return bool(self.has_ipv6 if self.ipv6_forwarding is None else self.ipv6_forwarding)
 
     def commands(self) -> list[str]:
         """Return the commands that the node must have."""
@@ -81,8 +104,6 @@ _IPV6_FORWARDING = _Sysctl("net.ipv6.conf.all.forwarding", "prerequisites_ipv6_f
 _BRIDGE_CALLS = [_Sysctl(f"net.bridge.bridge-nf-call-{tool}", "prerequisites_bridge_nf_call",
                          f"pods on the same bridge cannot reach each other through an {family} service")
                  for tool, family in (("iptables", "IPv4"), ("ip6tables", "IPv6"))]
-_ROUTE_LOCALNET = _Sysctl("net.ipv4.conf.all.route_localnet", "prerequisites_route_localnet",
-                          "node ports do not accept connections to loopback addresses")
 _ACCEPT_REDIRECTS = _IP_FORWARD._replace(name="net.ipv4.conf.all.accept_redirects", value="0")
 #: What the kernel also sets when one of them changes.
 _ALSO_SET = {_IP_FORWARD: ("ipv4/conf/*/forwarding", "ipv4/conf/all/accept_redirects"),
@@ -90,20 +111,21 @@ _ALSO_SET = {_IP_FORWARD: ("ipv4/conf/*/forwarding", "ipv4/conf/all/accept_redir
 
 
 def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
-        save_old: Callable[[str, str | None], None] | None = None, rules: ServiceRules | None = None) -> dict[str, Any]:
+        save_old: Callable[[str, str | None], None] | None = None,
+        planned: PlannedRun | None = None) -> dict[str, Any]:
     """Run the module and return its result. Raises ``NetfilterError``.
 
-    ``save_old``: see ``SystemChanges``. ``rules``: in check mode, those that an earlier step would have written.
+    ``save_old``: see ``SystemChanges``. ``planned``: in check mode, what an earlier step would have written.
     """
     changes = SystemChanges(options.check_mode, save_old)
     if options.state == "absent":
+        _localnet(options, planned, changes, warn)
         changes.remove_file(options.sysctl_file)
         changes.remove_file(options.modules_file)
     elif options.stage == AFTER_RULES:
-        if _wants_route_localnet(options, warn, rules):
-            _set_sysctls([], [_ROUTE_LOCALNET], options.sysctl_file, changes, warn)
+        _localnet(options, planned, changes, warn)
     else:
-        accept_ra = _accept_ra_sysctls() if options.ipv6_forwarding else []
+        accept_ra = _accept_ra_sysctls() if options.forwards_ipv6 else []
         if options.install:
             required, optional = _missing(options)
             for tool in options.commands() + ([XT_COMMENT] if options.iptables else []):
@@ -111,8 +133,11 @@ def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
             if options.packages or required or optional:
                 return {"changed": False, MISSING: {"required": required, "optional": optional},
                         END_STATE: changes.result(with_diff)[END_STATE]}
+        if options.stage == ALONE:
+            _localnet(options, planned, changes, warn)
+        _warn_about_ipv6(options, warn)
         has_loaded = options.br_netfilter and _load_br_netfilter(options.modules_file, changes)
-        _set_sysctls(accept_ra, _enabled_sysctls(options, warn), options.sysctl_file, changes, warn,
+        _set_sysctls(accept_ra, _enabled_sysctls(options), options.sysctl_file, changes, warn,
                      _BRIDGE_CALLS if has_loaded else ())
     return changes.result(with_diff)
 
@@ -218,29 +243,46 @@ def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> bool:
     return False
 
 
-def _enabled_sysctls(options: PrepareOptions, warn: Callable[[str], None]) -> list[_Sysctl]:
+def _enabled_sysctls(options: PrepareOptions) -> list[_Sysctl]:
     sysctls = []
     if options.ip_forward:
         sysctls.append(_IP_FORWARD)
-    if options.ipv6_forwarding:
+    if options.forwards_ipv6:
         sysctls.append(_IPV6_FORWARDING)
     if options.bridge_nf_call:
         sysctls += _BRIDGE_CALLS
-    if _wants_route_localnet(options, warn):
-        sysctls.append(_ROUTE_LOCALNET)
     return sysctls
 
 
-def _wants_route_localnet(options: PrepareOptions, warn: Callable[[str], None],
-                          rules: ServiceRules | None = None) -> bool:
-    if options.route_localnet != "auto":
-        return options.route_localnet == "always"
-    try:
-        return needs_route_localnet(rules or read_service_rules(), options.stage)
-    except NetfilterError as error:
-        warn(f"{_ROUTE_LOCALNET.name} is not set, because the service rules cannot be read: {error}. If node ports "
-             f"must accept connections to loopback addresses, set {_ROUTE_LOCALNET.variable} to always")
-        return False
+def _warn_about_ipv6(options: PrepareOptions, warn: Callable[[str], None]) -> None:
+    """Name what the run leaves as it is, although it may be wrong. Other programs can depend on forwarding by now."""
+    if options.ipv6_forwarding is not None or options.has_ipv6:
+        return
+    name, variable, current = _IPV6_FORWARDING.name, _IPV6_FORWARDING.variable, _current_value(_IPV6_FORWARDING)
+    # The fourth column is the scope.
+    has_global_address = any(line.split()[3] == "00" for line in (read_text("/proc/net/if_inet6") or "").splitlines())
+    is_saved = saved_value(read_text(options.sysctl_file) or "", name) == "1"
+    if options.has_ipv6 is None and current == "0" and has_global_address:
+        warn(f"{name} stays 0, because this run cannot tell whether the cluster has IPv6. Give it the cluster with its "
+             f"Nodes, or set {variable}")
+    elif options.has_ipv6 is False and has_global_address and is_saved:
+        warn(f"the cluster has no IPv6, but {options.sysctl_file} switches {name} on. It stays, because other programs "
+             f"may need it. If none does, delete that line and run sysctl -w {name}=0. Otherwise set {variable}: true")
+
+
+def _localnet(options: PrepareOptions, planned: PlannedRun | None, changes: SystemChanges,
+              warn: Callable[[str], None]) -> None:
+    rules, origins = planned or PlannedRun()
+    is_allowed = options.state == "present" and options.route_localnet != "never"
+    is_asked = options.route_localnet == "always" or options.localhost_nodeports
+    if is_allowed and is_asked is None:
+        runs = [PastRun.from_json(origins, Origin.EARLIER_RUN)] if origins else past_runs(
+            read_earlier_runs(StateDir(options.state_dir), SERVICE_MODULE))
+        is_asked = any(map(asks_for_localhost, runs[:1]))
+    request = LocalnetRequest(bool(is_asked), is_allowed, is_allowed and options.route_localnet == "always",
+                              options.stage == ALONE, options.sysctl_file,
+                              options.state_dir if options.has_agent else "")
+    reconcile_localnet(request, rules or LoopbackRules.of_node(), changes, warn)
 
 
 def _current_value(sysctl: _Sysctl) -> str | None:

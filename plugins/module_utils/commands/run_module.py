@@ -51,6 +51,8 @@ from .rule_modules import definition_of
 if TYPE_CHECKING:
     from ..trace.compare.rows import ComparedRows
 
+#: Only in the result of a step: see ``Detection.origins``.
+ORIGINS = "nodenet_origins"
 _KINDS_OF_ENTRIES = {"calico_masq": EffectKind.POOL, "floating_ip": EffectKind.FLOATING_IP,
                      "service_loop_block": EffectKind.BLOCKED_RANGE}
 
@@ -182,6 +184,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         result = _with_obstacle(_with_held_addresses(result, definition.name), definition.has_services)
         if result.differences:
             open_results[definition.name] = OpenResult(result, context)
+        if definition.has_services:
+            effects = {ORIGINS: result.origins}
     return {**_as_json(definition.name, result, options), **effects}
 
 

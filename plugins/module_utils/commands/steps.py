@@ -33,11 +33,11 @@ from ..reconcile.owner import is_followed_node
 from ..reconcile.result import edits_in, traffic_of_module
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
-from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, ServiceRules, planned_service_rules
+from ..system.localnet import ALONE, BEFORE_RULES, PlannedRun, planned_rules
 from .missing_input import has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
-from .run_module import OpenResult, module_result, validated_run
+from .run_module import ORIGINS, OpenResult, module_result, validated_run
 from .service_writer import note_writer_change
 
 _Step = Mapping[str, Any]
@@ -111,6 +111,8 @@ class _StepsRun:
         #: The modules that have kept a write from beginning, because they have another plan than the judged one.
         self.differing: list[str] = []
         self._open_results: dict[str, OpenResult] = {}
+        #: Where the options of kube-proxy's module have come from.
+        self._origins: Mapping[str, Any] | None = None
         #: The state directory and the run of the guard that this execution has armed.
         self._guard: tuple[StateDir, str] | None = None
 
@@ -263,9 +265,11 @@ class _StepsRun:
         if definition.has_services and not (self._is_check or may_write) and _has_new_cluster(definition.name, params):
             return None
         try:
-            return module_result(definition, params, self._is_check, may_write, self._open_results)
+            result = module_result(definition, params, self._is_check, may_write, self._open_results)
         except WriteNeeded:
             return None
+        self._origins = result.pop(ORIGINS, self._origins)
+        return result
 
     def _command_result(self, module: str, options: Mapping[str, Any], is_check: bool) -> _Result:
         """Return the result of a module that changes no rules."""
@@ -290,16 +294,16 @@ class _StepsRun:
         if self._guard and not options.check_mode:
             with old_settings.saving(*self._guard) as save:
                 return run(options, *arguments, save)
-        result = run(options, *arguments, rules=self._planned_rules() if options.stage == AFTER_RULES else None)
+        result = run(options, *arguments, planned=self._planned_run() if options.check_mode else None)
         if MISSING in result:
             rest = run(replace(options, install=False), *arguments)
             return {**rest, MISSING: result[MISSING], END_STATE: result[END_STATE] + rest[END_STATE]}
         return result
 
-    def _planned_rules(self) -> ServiceRules | None:
-        """Return the service rules that a check has planned; None if they stay as they are."""
+    def _planned_run(self) -> PlannedRun:
+        """Return what a check of kube-proxy's module has planned."""
         checked = self._open_results.get("kube_nat_chains")
-        return planned_service_rules(checked.result.plans) if checked else None
+        return PlannedRun(planned_rules(checked.result.plans) if checked else None, self._origins)
 
 
 def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:

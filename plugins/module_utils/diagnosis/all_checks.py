@@ -31,6 +31,7 @@ from .checks import (
     node_agents,
     old_ipvs,
     old_tables,
+    open_loopback,
     peers,
     pod_links,
     pod_routes,
@@ -85,4 +86,5 @@ CHECKS = (
     load_balancers.CHECK,
     client_addresses.CHECK,
     conntrack_timeouts.CHECK,
+    open_loopback.CHECK,
 )

@@ -57,4 +57,4 @@ def result_of_run(found: Detection[ModuleOptions], context: RunContext,
             raise NetfilterError(text_of(found.not_compared))
     finally:
         context.warnings[:] = dict.fromkeys((*found.warnings, *context.warnings))
-    return result._replace(warnings=context.warnings, is_node=found.is_node)
+    return result._replace(warnings=context.warnings, is_node=found.is_node, origins=found.origins)

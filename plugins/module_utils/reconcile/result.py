@@ -81,6 +81,8 @@ class RunResult(NamedTuple):
     collected: float | None = None
     #: False if the cluster has Nodes, and none of them is this host.
     is_node: bool = True
+    #: See ``Detection.origins``.
+    origins: Mapping[str, Any] | None = None
     #: In check mode: whether rules change, although the last run had the same objects.
     has_same_objects: bool = False
     #: Whether the run had the objects of the follower instead of those of its task.

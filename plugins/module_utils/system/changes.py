@@ -91,8 +91,11 @@ class SystemChanges:
             _set_owner(path, os.geteuid(), os.getegid())
         return True
 
-    def edit_file(self, path: str, text: str) -> None:
-        """Write a file that may be the user's. It keeps its owner, its mode, and the links that lead to it."""
+    def edit_file(self, path: str, text: str, is_undone: bool = True) -> None:
+        """Write a file that may be the user's. It keeps its owner, its mode, and the links that lead to it.
+
+        ``is_undone``: whether a guard's rollback restores the old text.
+        """
         before = read_text(path)
         if text == (before or ""):
             return
@@ -101,7 +104,8 @@ class SystemChanges:
             return
         self._list_file(os.path.realpath(path), "changed")
         self.record(path, before, text)
-        self.before_change(path, before)
+        if is_undone:
+            self.before_change(path, before)
         if self.check_mode:
             return
         target, status, label = os.path.realpath(path), os.stat(path), None

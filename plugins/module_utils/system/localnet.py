@@ -1,75 +1,169 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides whether a node gets the sysctl ``route_localnet``.
+"""Decides whether a node wants the sysctl ``route_localnet``, and repairs a node that it leaves open.
 
-Node ports on 127.0.0.1 need it. But it lets other hosts reach the node's loopback addresses, and only the service rules
-with such node ports drop these packets.
+``reconcile/iptables/route_localnet.py`` ties the sysctl to the rules between the runs of this step.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from enum import Enum
-from typing import Any
+import os
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple
 
-from ..kube_proxy.iptables.read_options import accepts_localhost
-from ..netfilter.errors import BackendError
-from ..netfilter.kernel.backend import find_tools
-from ..netfilter.kernel.iptables import LEGACY, NFT
-from ..netfilter.kernel.native_rules import has_chain
-from ..netfilter.kernel.nft import nft_tables
-from ..netfilter.kernel.table_names import legacy_tables
+from ..kube_proxy.detect.past_runs import PastRun
+from ..netfilter.errors import NetfilterError
 from ..netfilter.model import IPV4
+from ..reconcile.iptables import route_localnet
+from ..reconcile.iptables.plan import IptablesPlan
+from ..reconcile.iptables.route_localnet import NAME, OLD_LINE, LoopbackRules, lacks_services
+from ..state_dir import LOCALNET, StateDir, read_text
+from ..stored.format import StateError
+from ..sysctl_files import without_line
+from .changes import SystemChanges
+from .end_state import ItemKind
+from .system_change import SYSCTL
 
 #: When the module runs: without a task that writes rules, or before or after one.
 ALONE, BEFORE_RULES, AFTER_RULES = "alone", "before_rules", "after_rules"
 
-_SERVICES = "KUBE-SERVICES"
-_LOCK_TIMEOUT = 10
+_WISH_TEXT = f"The node agent sets {NAME} after it has restored the service rules.\n"
 
 
-class ServiceRules(Enum):
-    """What the service rules of a node say about node ports on loopback addresses."""
+class PlannedRun(NamedTuple):
+    """What a check of kube-proxy's module has found, in place of what the node has."""
 
-    MISSING = "missing"
-    WITH_LOCALHOST = "with_localhost"
-    WITHOUT_LOCALHOST = "without_localhost"
-
-
-def needs_route_localnet(rules: ServiceRules, stage: str) -> bool:
-    """Return whether to set the sysctl on a node whose variables allow it."""
-    if rules is ServiceRules.MISSING:
-        # No later task looks at the rules, so the variables decide.
-        return stage == ALONE
-    return rules is ServiceRules.WITH_LOCALHOST
+    #: None if they stay as they are.
+    rules: LoopbackRules | None = None
+    #: The JSON of a ``PastRun``.
+    origins: Mapping[str, Any] | None = None
 
 
-def classify(chains: Sequence[Iterable[str]], has_nftables_mode: bool) -> ServiceRules:
-    """Return the kind of service rules. ``chains``: the rules of KUBE-SERVICES in each backend that has it."""
-    if any(accepts_localhost(rule) for chain in chains for rule in chain):
-        return ServiceRules.WITH_LOCALHOST
-    if chains or has_nftables_mode:
-        return ServiceRules.WITHOUT_LOCALHOST
-    return ServiceRules.MISSING
+class LocalnetRequest(NamedTuple):
+    """What a run of the role says about the sysctl."""
+
+    #: Whether node ports on localhost are set or detected.
+    is_asked: bool
+    #: False with ``never`` and in a removal.
+    is_allowed: bool
+    #: True with ``always``.
+    is_forced: bool
+    #: Whether rules may follow that no later step of this run looks at.
+    expects_rules: bool
+    sysctl_file: str
+    #: Empty if the node gets no agent.
+    state_dir: str
+
+    @property
+    def marker(self) -> str:
+        """The file that tells the agent about the wish; empty without an agent."""
+        return os.path.join(self.state_dir, LOCALNET) if self.state_dir else ""
 
 
-def planned_service_rules(plans: Iterable[Any]) -> ServiceRules:
-    """Return the kind of service rules that a node has after the ``DataplanePlan`` objects of kube-proxy's module."""
-    return classify([after for plan in plans for _before, after in plan.rules_in(_SERVICES)], False)
+def planned_rules(plans: Iterable[Any]) -> LoopbackRules | None:
+    """Return the rules after the ``DataplanePlan`` objects of kube-proxy's module; None if they have none of IPv4."""
+    backends = [change.tables_after for plan in plans if isinstance(plan, IptablesPlan) for change in plan.changes
+                if change.state.desired.family == IPV4]
+    return LoopbackRules.of_tables(backends) if backends else None
 
 
-def read_service_rules() -> ServiceRules:
-    """Return the kind of service rules that this node has. Raises ``NetfilterError``."""
-    tables = nft_tables()
-    backends = []
-    if "ip nat" in tables and has_chain(IPV4, "nat", _SERVICES):
-        backends.append(NFT)
-    # Asking the legacy backend for a table would create that table.
-    if "nat" in legacy_tables(IPV4):
-        backends.append(LEGACY)
-    tools = find_tools(IPV4, _LOCK_TIMEOUT).by_backend if backends else {}
-    if NFT in backends and NFT not in tools:
-        raise BackendError("the node has service rules of iptables-nft, but not that command", missing=True)
-    chains = [tools[backend].rules_of("nat", _SERVICES) for backend in backends if backend in tools]
-    return classify([chain for chain in chains if chain is not None], "ip kube-proxy" in tables)
+def asks_for_localhost(run: PastRun) -> bool:
+    """Return whether node ports on localhost were set or detected in a run. kube-proxy's default does not count."""
+    def known(name: str) -> Any:
+        return run.written(name) if name in run.given or not run.is_guess(name) else None
+
+    return bool(known("localhost_nodeports")) or names_loopback(known("nodeport_addresses") or ())
+
+
+def names_loopback(nodeport_addresses: Iterable[str]) -> bool:
+    """Return whether one of the networks has only loopback addresses."""
+    return any(str(network).startswith(("127.", "localhost")) for network in nodeport_addresses)
+
+
+def reconcile_localnet(request: LocalnetRequest, rules: LoopbackRules, changes: SystemChanges,
+                       warn: Callable[[str], None]) -> None:
+    """Note the wish, and give the sysctl its value. Raises ``StateError``."""
+    was_on = route_localnet.is_on()
+    was_wanted = route_localnet.is_wanted() or os.path.exists(request.marker)
+    try:
+        is_wanted = _is_wanted(request, rules, was_wanted)
+        is_on = (is_wanted and rules.allow_sysctl) or (was_on and _stays_on(request, rules, warn))
+        if not is_on:
+            _warn_if_forced(request, rules, warn)
+        has_old_line = _has_needless_line(request.sysctl_file)
+    except NetfilterError as error:
+        warn(f"{NAME} stays as it is, because the rules cannot be read: {error}")
+        return
+    if has_old_line:
+        # No rollback may bring a line back that opens the node at boot.
+        changes.edit_file(request.sysctl_file, without_line(str(read_text(request.sysctl_file)), OLD_LINE),
+                          is_undone=False)
+    if (is_wanted, is_on) != (route_localnet.is_wanted(), was_on):
+        # A rollback restores the wish and not the value, which depends on the rules of that moment.
+        changes.before_change(*route_localnet.record_for_rollback(was_wanted or was_on))
+    _save_wish(request, is_wanted, is_on, changes)
+    if is_wanted or is_on != was_on:
+        changes.leaves(ItemKind.SYSCTL, NAME, str(int(is_on)), str(int(was_on)), is_required=False)
+    if is_on != was_on:
+        _switch(is_on, changes)
+
+
+def _warn_if_forced(request: LocalnetRequest, rules: LoopbackRules, warn: Callable[[str], None]) -> None:
+    if request.is_forced and not (request.expects_rules and lacks_services(rules)):
+        warn(f"{NAME} is not set, although prerequisites_route_localnet is always. The service rules lack node ports "
+             "on localhost, or the DROP that makes it safe")
+
+
+def _has_needless_line(path: str) -> bool:
+    # Without the line, the rule of another program would stop working at the next boot.
+    return OLD_LINE in (read_text(path) or "").splitlines() and not route_localnet.foreign_translation()
+
+
+def _is_wanted(request: LocalnetRequest, rules: LoopbackRules, was_wanted: bool) -> bool:
+    if not request.is_allowed or not (request.is_asked or was_wanted):
+        return False
+    if rules.allow_sysctl:
+        return request.is_asked
+    # The wish has no effect with these rules. It stays, because a rollback can bring others back.
+    return was_wanted or (request.expects_rules and lacks_services(rules))
+
+
+def _stays_on(request: LocalnetRequest, rules: LoopbackRules, warn: Callable[[str], None]) -> bool:
+    """Return whether a value stays that the collection does not want.
+
+    The removal of an earlier release has left no trace but the value. So a node without the DROP is closed whoever has
+    opened it, unless something shows that another program needs that.
+    """
+    if rules.has_drop and not route_localnet.is_ours(request.sysctl_file):
+        return True
+    user = route_localnet.other_user(request.sysctl_file)
+    if user and not rules.has_drop:
+        warn(route_localnet.open_warning(user))
+    return bool(user)
+
+
+def _save_wish(request: LocalnetRequest, is_wanted: bool, is_on: bool, changes: SystemChanges) -> None:
+    has_marker, is_new = os.path.exists(request.marker), request.is_asked and (request.expects_rules or is_on)
+    if request.marker and is_wanted and (has_marker or is_new):
+        if not changes.check_mode:
+            StateDir(request.state_dir).create()
+        changes.write_own_file(request.marker, _WISH_TEXT)
+    elif has_marker:
+        changes.before_change(request.marker, _WISH_TEXT)
+        changes.remove_file(request.marker)
+    if not changes.check_mode:
+        route_localnet.record(is_wanted)
+
+
+def _switch(on: bool, changes: SystemChanges) -> None:
+    old, new = int(not on), int(on)
+    changes.list_change(SYSCTL, NAME, f"{old} → {new}")
+    changes.record(NAME, f"{old}\n", f"{new}\n")
+    try:
+        if not changes.check_mode:
+            route_localnet.switch(on)
+    except OSError as error:
+        raise StateError(f"{NAME} is {old} and cannot be set to {new}: {error.strerror}. Set it from outside (for a "
+                         "container, use the engine's option --sysctl), or change prerequisites_route_localnet if "
+                         "this node does not need it") from None

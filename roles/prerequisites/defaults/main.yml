@@ -3,7 +3,6 @@ prerequisites_install: true
 prerequisites_packages: []
 prerequisites_br_netfilter: true
 prerequisites_ip_forward: true
-prerequisites_ipv6_forwarding: true
 prerequisites_bridge_nf_call: true
 prerequisites_route_localnet: auto
 prerequisites_sysctl_file: /etc/sysctl.d/90-nodenet.conf

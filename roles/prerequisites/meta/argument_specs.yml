@@ -46,8 +46,8 @@ argument_specs:
         description:
           - Set C(net.ipv6.conf.all.forwarding) to 1, if the node has IPv6. Interfaces on which the kernel has routes
             from router advertisements first get C(accept_ra=2), so that they keep them.
+          - By default, only if the cluster has IPv6.
         type: bool
-        default: true
       prerequisites_bridge_nf_call:
         description:
           - Set C(net.bridge.bridge-nf-call-iptables) and C(net.bridge.bridge-nf-call-ip6tables) to 1, if they exist.
@@ -55,9 +55,9 @@ argument_specs:
         default: true
       prerequisites_route_localnet:
         description:
-          - Whether to set C(net.ipv4.conf.all.route_localnet) to 1. Node ports need it to accept connections to
-            loopback addresses. V(auto) sets it if kube-proxy would, with the version and options in the following
-            variables, unless the node has service rules without node ports on localhost.
+          - Whether to set C(net.ipv4.conf.all.route_localnet) to 1 while the service rules have node ports on localhost,
+            and the DROP that makes it safe. V(auto) does so if such node ports are set or detected. V(always) also does
+            so if they are only kube-proxy's default.
         type: str
         choices: [auto, always, never]
         default: auto
@@ -72,9 +72,7 @@ argument_specs:
         elements: str
       prerequisites_localhost_nodeports:
         description:
-          - Replaces C(kube_nat_localhost_nodeports) for O(prerequisites_route_localnet=auto). Set V(false) if the node
-            has no service rules yet, and kube-proxy will run with C(--iptables-localhost-nodeports=false). Otherwise
-            other hosts on the node's network can reach its loopback addresses.
+          - Replaces C(kube_nat_localhost_nodeports) for O(prerequisites_route_localnet=auto).
         type: bool
       prerequisites_sysctl_file: &prerequisites_sysctl_file
         description:

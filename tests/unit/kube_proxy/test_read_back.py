@@ -12,7 +12,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.read_options import (
     accepts_invalid_packets,
-    accepts_localhost,
     options_from_rules,
     versions_from_rules,
 )
@@ -45,6 +44,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.route_localnet import accepts_localhost
 from support.samples.builders import NEWEST, VERSIONS, endpoint_slice, service
 
 NFTABLES_VERSIONS = [name for name, version in PROXY_VERSIONS.items() if version.nftables_mode]

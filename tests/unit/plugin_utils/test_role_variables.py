@@ -24,13 +24,14 @@ def variables(**own):
 
 
 @pytest.mark.parametrize(("own", "expected"), [
-    ({"kube_nat_mode": "iptables"}, "auto"),
+    ({"kube_nat_mode": "iptables"}, None),
+    ({"kube_nat_localhost_nodeports": True}, True),
+    ({"kube_nat_nodeport_addresses": ["127.0.0.0/8"]}, True),
     # The rules of nftables mode do not keep other hosts away from the node's loopback addresses.
-    ({"kube_nat_mode": "nftables"}, "never"),
-    ({"prerequisites_nodeport_addresses": ["192.0.2.0/24"]}, "never"),
-    ({"prerequisites_nodeport_addresses": ["192.0.2.0/24"], "prerequisites_route_localnet": "always"}, "always")])
-def test_route_localnet_is_set_only_if_node_ports_need_it(own, expected):
-    assert prepare_arguments(variables(**own), BEFORE_RULES)["route_localnet"] == expected
+    ({"kube_nat_mode": "nftables", "kube_nat_localhost_nodeports": True}, False),
+    ({"prerequisites_nodeport_addresses": ["192.0.2.0/24"]}, False)])
+def test_what_the_variables_say_about_node_ports_on_localhost(own, expected):
+    assert prepare_arguments(variables(**own), BEFORE_RULES).get("localhost_nodeports") is expected
 
 
 @pytest.mark.parametrize(("name", "value"), [("prerequisites_route_localnet", "sometimes"),

@@ -32,6 +32,7 @@ from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import run_to_completion
 from ...netfilter.kernel.programs import describe
 from ...node_state.from_kernel import KernelState
+from ...reconcile.iptables import route_localnet
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...state_dir import APPLIED, PENDING, StateDir, WriteError
 from ...stored.format import NewerFormatError, StateError
@@ -231,8 +232,9 @@ def _option_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Rec
 
 def _restore(plan: RollbackPlan, log: Log) -> list[str]:
     """Restore sysctls, rules and records. See ``carry_out``."""
-    # The old rules may lack those that make route_localnet safe.
     old_settings.restore(plan.settings, log)
+    # The settings say whether it is wanted. The writer of the rules does the rest.
+    route_localnet.settle()
     restored = [*carry_out(plan.steps, log), *_describe_settings(plan.settings)]
     write_records(plan.records)
     for module, records in plan.options.items():

@@ -31,6 +31,7 @@ from ...netfilter.plan.summary import describe_counts
 from ...node_state.from_kernel import KernelState
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
+from ...reconcile.iptables import route_localnet
 from ...reconcile.nftables.left_tables import LeftTables
 from ...reconcile.nftables.plan import NftablesPlan
 from ...reconcile.result import RunResult
@@ -102,6 +103,7 @@ class ModuleUpdater:
         new_input = configuration, needed, local_addresses()
         if not compare and self._input == new_input:
             return None
+        self._resume_localnet(compare)
         module = MODULES[self._module]
         options = configuration.options_for_rerun(module.options)
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
@@ -128,6 +130,11 @@ class ModuleUpdater:
         self._input = new_input
         self._log_news(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
         return Updated(_summary(done), time.monotonic() - started, self._health_checks)
+
+    def _resume_localnet(self, compare: bool) -> None:
+        """Set the sysctl ``route_localnet`` whenever a boot or a flush may have happened."""
+        if self._module == KUBE_PROXY and (compare or self._known is None):
+            route_localnet.resume(self._state_dir)
 
     def count_rules(self) -> dict[tuple[str, str], int]:
         """Return the number of kube-proxy's rules by address family and table."""

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ...reconcile.flow_cleanup import finish_cleanup, is_interrupted, recorded_selectors
+from ...reconcile.iptables import route_localnet
 from ...runtime_files import is_running, read_runtime_file, write_runtime_file
 from ...state_dir import APPLIED, FOLLOW, GUARD, StateDir
 from .. import last_applied
@@ -31,7 +32,9 @@ def restore(state_dir: StateDir, log: Log) -> bool:
     """Restore the last confirmed state after a reboot. Return False if a module failed."""
     with locked(state_dir, "restore"):
         state_dir.check_versions()
-        return _reapply(state_dir, _finish(state_dir, log, "the node was rebooted, or restore was run by hand"), log)
+        configurations = _finish(state_dir, log, "the node was rebooted, or restore was run by hand")
+        route_localnet.resume(state_dir)
+        return _reapply(state_dir, configurations, log)
 
 
 def heal(state_dir: StateDir, log: Log) -> bool:
@@ -45,6 +48,7 @@ def heal(state_dir: StateDir, log: Log) -> bool:
         return True
     try:
         with locked(state_dir, "heal", wait=0):
+            route_localnet.resume(state_dir)
             armed = guard.read_armed(state_dir)
             if armed is not None and armed.remaining > -_GRACE_SECONDS:
                 return True

@@ -19,6 +19,7 @@ from ...netfilter.plan.state_text import render_desired
 from ...node_state.state import NodeState
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
+from ...reconcile.iptables import route_localnet
 from ...reconcile.iptables.dataplane import IptablesDataplane
 from ...reconcile.iptables.plan import IptablesPlan
 from ..claims import claims_in
@@ -123,10 +124,10 @@ def _absent_state(warnings: list[Message], state: str, node: NodeState, family: 
         warnings.append(f"{family} filter: the policy of FORWARD is DROP. Only in iptables mode, kube-proxy accepts "
                         "connections from outside to pods. Accept them with a rule of your own")
     drops_localnet = filter_table and any("-d 127.0.0.0/8" in rule for rule in filter_table.chains.get(FIREWALL, ()))
-    if drops_localnet and not kubelet and node.sysctl("net/ipv4/conf/all/route_localnet") == "1":
-        warnings.append(f"{family} filter: the DROP in KUBE-FIREWALL is removed, but route_localnet stays on. Other "
-                        "hosts of the network can then reach this node's listeners on 127.0.0.1. Run: sysctl -w "
-                        "net.ipv4.conf.all.route_localnet=0, and delete its line from /etc/sysctl.d")
+    if drops_localnet and not kubelet and node.is_live and route_localnet.is_on():
+        user = route_localnet.other_user()
+        warnings.append(route_localnet.open_warning(user) if user else
+                        f"{route_localnet.NAME} is switched off before the DROP in KUBE-FIREWALL is removed")
     return absent_state(family, shared_with_kubelet=not kubelet)
 
 

@@ -86,12 +86,6 @@ def versions_from_rules(saves: Mapping[str, str]) -> list[str]:
     return [version.name for version in versions] if len(versions) < len(PROXY_VERSIONS) else []
 
 
-def accepts_localhost(rule: str) -> bool:
-    """Return whether a rule is the jump to the node ports for all local addresses, or for one of loopback."""
-    # IPVS mode jumps to KUBE-NODE-PORT. iptables prints a match of addresses, also a negated one, before any -m.
-    return rule.endswith(" -j KUBE-NODEPORTS") and rule.startswith(("-m ", "-d 127."))
-
-
 def _firewall_features(text: str, filter_table: str) -> dict[str, bool]:
     """Return the fields of ``ProxyVersion`` that the rules for dropping packets show."""
     uses_mark_drop = ":KUBE-PROXY-FIREWALL " not in filter_table

@@ -41,9 +41,10 @@ TCP_ESTABLISHED_TIMEOUT = "net/netfilter/nf_conntrack_tcp_timeout_established"
 TCP_CLOSE_WAIT_TIMEOUT = "net/netfilter/nf_conntrack_tcp_timeout_close_wait"
 UDP_TIMEOUT = "net/netfilter/nf_conntrack_udp_timeout"
 UDP_STREAM_TIMEOUT = "net/netfilter/nf_conntrack_udp_timeout_stream"
+ROUTE_LOCALNET = "net/ipv4/conf/all/route_localnet"
 #: The sysctls that an audit reads, besides those of ``NETWORK``.
 AUDITED_SYSCTLS = tuple(map(sysctl_part, (
     "net/netfilter/nf_conntrack_tcp_be_liberal", "net/ipv4/ip_forward", "net/ipv4/vs/conntrack",
     "net/ipv4/vs/expire_nodest_conn", "net/ipv4/vs/expire_quiescent_template", "net/ipv4/conf/all/arp_ignore",
     "net/ipv4/conf/all/arp_announce", TCP_ESTABLISHED_TIMEOUT, TCP_CLOSE_WAIT_TIMEOUT, UDP_TIMEOUT,
-    UDP_STREAM_TIMEOUT)))
+    UDP_STREAM_TIMEOUT, ROUTE_LOCALNET)))

@@ -36,6 +36,7 @@ from ..dataplane import Summarized
 from ..failure import Undo, changed_since_check
 from ..timings import PhaseTimer
 from .change import FamilyState, PlannedChange
+from .route_localnet import tied_to_rules
 
 #: Maximum number of chains in one restore, by backend. The run time of ``iptables-nft-restore`` grows with chains x
 #: lines of its input. The legacy tool writes the whole table each time, so it gets everything in one restore.
@@ -106,8 +107,9 @@ def _write_rules(state: FamilyState, plan: FamilyPlan, inputs: Sequence[str],
     tool, was_refused = state.current.tool, False
     for attempt in attempts():
         try:
-            for text in inputs if attempt == 1 else _restore_inputs(state, plan):
-                tool.restore(text)
+            with tied_to_rules(plan):
+                for text in inputs if attempt == 1 else _restore_inputs(state, plan):
+                    tool.restore(text)
             return
         except (LockError, ToolTimeoutError):
             raise

@@ -12,6 +12,7 @@ from typing import Any
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
+from ....module_utils.commands.prepare_node import PrepareOptions
 from ....module_utils.expectations.expectation import Expectation, as_address
 from ....module_utils.expectations.layout import is_within
 from ....module_utils.expectations.results import ExpectationRequest
@@ -26,7 +27,7 @@ from .exported_pods import ExportedPods, pool_networks_in
 from .host_settings import HostSettings
 
 #: The sysctls that decide about a connection, by the option of ``_prepare_node`` that switches them on.
-_SYSCTLS = {"ip_forward": ["net.ipv4.conf.all.forwarding"], "ipv6_forwarding": ["net.ipv6.conf.all.forwarding"],
+_SYSCTLS = {"ip_forward": ["net.ipv4.conf.all.forwarding"], "forwards_ipv6": ["net.ipv6.conf.all.forwarding"],
             "bridge_nf_call": [f"net.bridge.bridge-nf-call-{tool}" for tool in ("iptables", "ip6tables")]}
 _Options = Mapping[str, Any]
 
@@ -75,7 +76,8 @@ class HostExport:
     def sysctls(self) -> list[str]:
         """Return the sysctls that the prerequisites set to 1, and that decide about a connection."""
         prepare = self._settings.steps.get(BEFORE_RULES)
-        return [name for option, names in _SYSCTLS.items() for name in names if prepare and prepare.values[option]]
+        options = PrepareOptions.from_some(prepare.values) if prepare else None
+        return [name for option, names in _SYSCTLS.items() for name in names if options and getattr(options, option)]
 
     def mappings(self, sent: Mapping[str, _Options], mapped: MappedPods) -> list[Any]:
         """Return the fields of ``HostMappings``. ``mapped``: the result of ``mapped_pods``."""

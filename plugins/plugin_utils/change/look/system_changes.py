@@ -55,7 +55,7 @@ def note_system_changes(modules: NodeModules) -> dict[str, Any]:
                                         f"unknown, and the removal may fail: {error}"))
             continue
         own, items = system_changes_in(result), end_state_in(result)
-        record.sets_sysctls |= step in (ALONE, BEFORE_RULES) and bool(own)
+        record.sets_sysctls |= step in (ALONE, BEFORE_RULES, AFTER_RULES) and bool(own)
         if MISSING in result:
             installed = run_package_manager(modules, result[MISSING], options["packages"], is_check=True)
             packages = _packages(installed)

@@ -9,8 +9,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
-from ....module_utils.system.system_change import system_changes_in
 from ...common.node.role_task import warnings_of
 from ...common.report.diff import with_explained_diff
 from ...common.report.results import without_index
@@ -32,7 +30,7 @@ def task_result(host: str, results: Mapping[str, Mapping[str, Any]], is_summaris
             warnings += [] if is_summarised else result.get("warnings") or []
         else:
             warnings += warnings_of(result, host)
-        if result.get("changed") and not _repeats_sysctls(step, results):
+        if result.get("changed"):
             diffs += _diffs_in(result)
     shown = {name: {key: value for key, value in result.items() if key not in ("diff", "warnings")}
              for name, result in modules.items()}
@@ -43,9 +41,3 @@ def task_result(host: str, results: Mapping[str, Mapping[str, Any]], is_summaris
 def _diffs_in(result: Mapping[str, Any]) -> list[Any]:
     diff = result.get("diff") or []
     return diff if isinstance(diff, list) else [diff]
-
-
-def _repeats_sysctls(step: str, results: Mapping[str, Mapping[str, Any]]) -> bool:
-    """Return whether a check has found the same change before and after the rules."""
-    return step == AFTER_RULES and {*system_changes_in(results[step])} <= {
-        *system_changes_in(results.get(BEFORE_RULES, {}))}

@@ -28,6 +28,7 @@ from ...common.variables.references import References
 from ...common.variables.settings import SOURCE_VARIABLES, Variables, role_variables
 from ..look.host_steps import plain
 from ..pin.window import Window
+from .ipv6 import objects_have_ipv6
 
 _SOURCES = (*SOURCE_VARIABLES.values(), "nodenet_inventory_cluster")
 #: With any of these, the files of ``node_cluster`` get a snapshot like the other sources.
@@ -43,6 +44,8 @@ class ClusterFacts(NamedTuple):
     has_calico: bool = False
     #: A message for each pair of networks that must not overlap.
     overlaps: Sequence[str] = ()
+    #: None if no object shows IPv6, but the Nodes are missing.
+    has_ipv6: bool | None = None
 
     @classmethod
     def of(cls, file: ReducedFile | None) -> ClusterFacts:
@@ -54,7 +57,8 @@ class ClusterFacts(NamedTuple):
             # The modules report an invalid network that they use.
             with suppress(ClusterFileError):
                 overlaps = find_overlaps(read_ranges(items, (), ()))
-            return cls(kinds.count("Service"), "Node" in kinds, has_calico(items), overlaps)
+            has_ipv6 = objects_have_ipv6(items) or (False if "Node" in kinds else None)
+            return cls(kinds.count("Service"), "Node" in kinds, has_calico(items), overlaps, has_ipv6)
 
         path = file.path if file else ""
         return once_per_run(C.DEFAULT_LOCAL_TMP, "facts", [path], read) if path else cls()

@@ -10,13 +10,15 @@ again, because they can have secrets that must not be stored: the source of the 
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 import ansible.constants as C
 from ansible import context
+from ansible.errors import AnsibleActionFail
 from ansible.utils.display import Display
 
 from ....module_utils.state_dir import DEFAULT_PATH
@@ -48,6 +50,8 @@ from ..report.outcome import plan_fails_on
 from ..write.commands import Reach
 from ..write.runs import controller_directory
 from .cluster import ClusterFacts, read_snapshot, reads_node_cluster
+from .ipv6 import note_ipv6
+from .membership import with_export
 from .play_hosts import host_expectations
 from .protections import free_strategy, window_of_use
 from .request import NODE, RoleRequest
@@ -185,6 +189,7 @@ class HostEntry:
             self.request.removes, self.request.role == NODE and {KUBE_NAT, CALICO_NAT} <= {*self.parts},
             self._use_of_node())
         self._warn_about_cluster(settings.export, window, is_checked=bool(snapshot))
+        note_ipv6(steps, variables, (ClusterFacts.of(file).has_ipv6 for file in self._exports(settings)))
         return settings._replace(
             timeout=NodeTimeout.of(variables, ClusterFacts.of(settings.export).services, not self.is_check),
             expectations=host_expectations(self._action, variables, settings) if self.has_rules and self.modules
@@ -218,6 +223,15 @@ class HostEntry:
     def _clusters(self, steps: Mapping[str, Options]) -> dict[str, ModuleCluster]:
         return {module: cluster for module in self.modules
                 if (cluster := module_cluster(self._action, self.given, steps[module]))}
+
+    def _exports(self, settings: HostSettings) -> Iterator[ReducedFile]:
+        """Yield the exports of the modules. A use without modules may run before the cluster exists."""
+        yield from (cluster.file for cluster in settings.clusters.values())
+        if not self.modules:
+            with suppress(AnsibleActionFail):
+                variables, files = with_export(self._action, self.variables)
+                if cluster := module_cluster(self._action, variables, Options({"cluster": files}, {})):
+                    yield cluster.file
 
     def _warn_about_cluster(self, file: ReducedFile | None, window: Window, is_checked: bool) -> None:
         facts = ClusterFacts.of(file)

@@ -48,14 +48,19 @@ def _gets_nothing_without_modules(action: Any, variables: Variables) -> bool:
     if _is_named(variables, options):
         return False
     try:
-        if snapshot := read_snapshot(action, variables, None, C.DEFAULT_LOCAL_TMP, "Nodes"):
-            variables = variables.with_values({"node_cluster": [snapshot["path"]]})
-        options.values["cluster"] = cluster_option(KUBE_PROXY, variables)
+        variables, options.values["cluster"] = with_export(action, variables)
         module_cluster(action, variables, options)
     except AnsibleActionFail as error:
         Display().warning(f"All hosts count as Nodes, because the cluster cannot be read: {error.message}")
         return False
     return lacks_node(action, variables, options)
+
+
+def with_export(action: Any, variables: Variables) -> tuple[Variables, Any]:
+    """Return the variables and the option ``cluster`` for a use without modules. Raises ``AnsibleActionFail``."""
+    if snapshot := read_snapshot(action, variables, None, C.DEFAULT_LOCAL_TMP, "Nodes"):
+        variables = variables.with_values({"node_cluster": [snapshot["path"]]})
+    return variables, cluster_option(KUBE_PROXY, variables)
 
 
 def _is_named(variables: Variables, options: Options) -> bool:

@@ -84,7 +84,7 @@ def _write(variables: Variables, parts: Collection[str], modules: Mapping[str, O
         arguments = prepare_arguments(variables, stage)
         steps = {stage: Options(arguments, {}), **steps}
         # Only the rules show whether the node needs route_localnet.
-        if stage == BEFORE_RULES and arguments["route_localnet"] == "auto":
+        if stage == BEFORE_RULES:
             steps[AFTER_RULES] = Options({**arguments, "stage": AFTER_RULES}, {})
     if PERSISTENCE_ROLE in parts and (is_present or not variables.is_on("node_persistence")):
         steps[PERSISTENCE] = Options(persist_arguments(variables), _OF_PERSISTENCE)

@@ -14,6 +14,7 @@ from ansible.errors import AnsibleActionFail
 
 from ....module_utils.commands.persist_rules import PersistOptions
 from ....module_utils.commands.prepare_node import PrepareOptions
+from ....module_utils.system.localnet import names_loopback
 from ..variables.settings import Variables, unstored_modules
 from .agent import agent_arguments
 from .role_task import checked_arguments
@@ -25,14 +26,18 @@ _OF_PERSISTENCE = ("units", "unit_dir", "heal", "heal_interval", "timeout", "pyt
 def prepare_arguments(variables: Variables, stage: str) -> dict[str, Any]:
     """Return the arguments of ``_prepare_node``. Raises ``ValueError``, too."""
     spec, given = PrepareOptions.argument_spec(), {"stage": stage, **_from_modules(variables)}
-    for option in spec.keys() - {"state", "stage"}:
+    given["has_agent"] = not variables.is_on("node_persistence") or variables.read("persistence_state") != "absent"
+    given["state_dir"] = variables.read("node_state_dir")
+    for option in spec.keys() - {"state", "stage", "state_dir", "has_agent", "has_ipv6"}:
         if (value := variables.read(f"prerequisites_{option}")) is not None:
             given[option] = value
     arguments = checked_arguments(given, spec, "prerequisites_")
+    addresses, localhost = arguments.get("nodeport_addresses", ()), arguments.get("localhost_nodeports")
     try:
-        if arguments["route_localnet"] == "auto" and not needs_route_localnet(
-                arguments["layout"], arguments.get("nodeport_addresses", ()), arguments["localhost_nodeports"]):
-            arguments["route_localnet"] = "never"
+        if not needs_route_localnet(arguments["layout"], addresses, localhost is not False):
+            arguments["localhost_nodeports"] = False
+        elif localhost is None and names_loopback(addresses):
+            arguments["localhost_nodeports"] = True
     except ValueError as error:
         raise AnsibleActionFail(f"route_localnet: {error}") from None
     return arguments
@@ -46,7 +51,10 @@ def _from_modules(variables: Variables) -> dict[str, Any]:
         dataplanes.append(mode)
     if has_calico:
         dataplanes.append(variables.read("calico_nat_dataplane"))
-    serves_localhost = has_services and mode != "nftables" and variables.is_on("kube_nat_localhost_nodeports", True)
+    serves_localhost: bool | None = False
+    if has_services and mode != "nftables":
+        name = "kube_nat_localhost_nodeports"
+        serves_localhost = None if variables.read(name) is None else variables.is_on(name)
     return {"layout": variables.read("kube_nat_layout"), "localhost_nodeports": serves_localhost,
             "nodeport_addresses": variables.read("kube_nat_nodeport_addresses"),
             "iptables": any(name != "nftables" for name in dataplanes), "nftables": "nftables" in dataplanes}
@@ -55,7 +63,8 @@ def _from_modules(variables: Variables) -> dict[str, Any]:
 def file_removal_arguments(variables: Variables) -> dict[str, Any]:
     """Return the arguments with which ``_prepare_node`` removes its two files."""
     given = {option: variables.read(f"prerequisites_{option}") for option in ("sysctl_file", "modules_file")}
-    return checked_arguments({**given, "state": "absent"}, PrepareOptions.argument_spec(), "prerequisites_")
+    given.update(state="absent", state_dir=variables.read("node_state_dir"))
+    return checked_arguments(given, PrepareOptions.argument_spec(), "prerequisites_")
 
 
 def persist_arguments(variables: Variables, state: str = "") -> dict[str, Any]:

@@ -19,7 +19,7 @@ from support.networks.tried_site import TriedSite, pods
 pytestmark = pytest.mark.play
 
 SYSCTL_FILE, AGENT = "/etc/sysctl.d/90-nodenet.conf", "/var/lib/nodenet/agent/nodenet.pyz"
-UNITS = "/etc/systemd/system"
+UNITS, WISH = "/etc/systemd/system", "/var/lib/nodenet/route-localnet"
 DRIFT = {
     "forwarding": "sysctl -qw net.ipv4.ip_forward=0",
     "IPv6 forwarding": "sysctl -qw net.ipv6.conf.all.forwarding=0",
@@ -45,6 +45,7 @@ class Machine:
         self.fleet.write("inventory.yml", {"nodes": {"hosts": {"node1": self.system.host_variables()}, "vars": {
             "node_cluster": "cluster.json", "node_name": "node1", "node_calico_nat": True, "nodenet_dir": "reports",
             "ansible_become": False, "prerequisites_br_netfilter": False, "prerequisites_install": False,
+            "kube_nat_localhost_nodeports": True, "prerequisites_ipv6_forwarding": True,
             "persistence_heal_interval": 3600}}})
 
     def shell(self, command):
@@ -55,7 +56,7 @@ class Machine:
         lines = self.shell("sysctl -a -r '^net[.](ipv.[.]conf[.]all[.]|ipv4[.]ip_forward$|bridge)' 2>/dev/null; true")
         state = {f"sysctl {name}": value for name, value in re.findall(r"(?m)^(\S+) = (.*)$", lines)
                  if name != "net.ipv4.conf.all.forwarding"}
-        files = self.shell(f"find /run/overlay/etc/upper {UNITS} -type f -exec md5sum {{}} +")
+        files = self.shell(f"find /run/overlay/etc/upper {UNITS} $(ls {WISH} 2>/dev/null) -type f -exec md5sum {{}} +")
         for digest, path in (line.split() for line in files.splitlines()):
             if path.startswith(UNITS):
                 unit = path.rpartition("/")[2]
@@ -142,7 +143,8 @@ def test_the_summary_of_a_removal_lists_what_it_deletes(machine):
     listed = " ".join(re.findall(r"(?m)^ +~ (.*)", run.stdout))
     assert f"file {SYSCTL_FILE}: removed" in listed and "node agent: removed" in listed
     assert "unit nodenet-heal.timer: stopped, disabled, removed" in listed
-    assert "installed" not in listed and "sysctl net" not in listed
+    assert "installed" not in listed
+    assert re.findall(r"sysctl net\S+ . → .", listed) == ["sysctl net.ipv4.conf.all.route_localnet: 1 → 0"]
 
 
 @pytest.fixture

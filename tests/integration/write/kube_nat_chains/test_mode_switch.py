@@ -281,12 +281,12 @@ def test_the_program_that_follows_the_cluster_uses_the_new_mode(nft_agent: Agent
 @pytest.mark.parametrize(("change", "sysctl", "has_kubelet"), [
     ({"mode": "nftables"}, 1, False), ({"state": "absent"}, 1, False), ({"mode": "nftables"}, 0, False),
     ({"mode": "nftables"}, 1, True)])
-def test_a_run_warns_if_route_localnet_loses_its_drop(nft_agent: Agent, change: dict[str, Any], sysctl: int,
-                                                      has_kubelet: bool) -> None:
+def test_route_localnet_does_not_outlast_its_drop(nft_agent: Agent, change: dict[str, Any], sysctl: int,
+                                                  has_kubelet: bool) -> None:
     def warns(check: bool) -> bool:
         result = host.module(check=check, **CLUSTER, **nft_agent.options, **change)
         assert not result.get("failed"), result["msg"]
-        return "route_localnet=0" in str(result.get("warnings"))
+        return "route_localnet is switched off" in str(result.get("warnings"))
 
     host = nft_agent.node
     host.exec("sysctl", "-qw", f"net.ipv4.conf.all.route_localnet={sysctl}")
@@ -295,4 +295,5 @@ def test_a_run_warns_if_route_localnet_loses_its_drop(nft_agent: Agent, change: 
     apply(host, "iptables")
     assert warns(check=True) == warns(check=False) == (sysctl == 1 and not has_kubelet)
     assert ("-d 127.0.0.0/8" in host.save("ipv4")) == has_kubelet
+    assert host.exec("sysctl", "-n", "net.ipv4.conf.all.route_localnet").strip() == str(int(has_kubelet))
     assert not warns(check=False)

@@ -14,7 +14,6 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.modules import commit_guard
 from support.harness.fleet import Fleet, cluster
 from support.harness.waiting import wait_until
-from support.samples.builders import service
 
 pytestmark = pytest.mark.play
 
@@ -29,7 +28,7 @@ def fleet(nft_node, tmp_path):
     nft_node.exec("sysctl", "-qw", f"{LOCALNET}=0", f"{FORWARDING}=0")
     return Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_persistence=False, prerequisites_install=False,
                  prerequisites_br_netfilter=False, prerequisites_bridge_nf_call=False, prerequisites_ip_forward=False,
-                 prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
+                 node_families=["ipv4", "ipv6"], prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
 
 
 def sysctl(node, name):
@@ -152,7 +151,9 @@ def test_a_change_window_sets_route_localnet_only_with_the_rule_that_shields_it(
         {"name": "set before the probes", "retries": 0,
          "command": ["grep", "-qx", expected, "/proc/sys/net/ipv4/conf/all/route_localnet"]}]).ok()
     is_shielded = "block incoming localnet connections" in node.save("ipv4")
-    assert (is_shielded, LOCALNET in saved(fleet)) == (expected == "1",) * 2
+    assert (is_shielded, LOCALNET in saved(fleet)) == (expected == "1", False)
+    fleet.playbook("rollback").ok()
+    assert sysctl(node, LOCALNET) == "0"
 
 
 @pytest.mark.parametrize(("mode", "expected"), [("iptables", "1"), ("nftables", "0")])
@@ -182,28 +183,23 @@ def test_a_node_that_is_lost_before_route_localnet_is_reported_as_unconfirmed(fl
     assert sysctl(node, LOCALNET) == "0"
 
 
-def test_prepare_sets_route_localnet_for_the_modules_in_a_play_of_the_user(fleet):
-    fleet.playbook("prepare").ok()
-    assert sysctl(fleet.nodes["node1"], LOCALNET) == "1"
+def test_the_rollback_of_a_guard_switches_route_localnet_off(fleet):
+    path = str(fleet.write("cluster.json", cluster(["10.244.1.5"])))
+    fleet.playbook("apply", nodenet_cluster_file=path).ok()
+    done = fleet.playbook("apply", nodenet_cluster_file=path, kube_nat_localhost_nodeports=True, nodenet_probes=[
+        {"name": "off", "retries": 0, "command": ["grep", "-qx", "0", "/proc/sys/net/ipv4/conf/all/route_localnet"]}])
+    done.failed("1 node: 1 rolled back")
+    assert sysctl(fleet.nodes["node1"], LOCALNET) == "0"
+    assert not (fleet.state_dir("node1") / "route-localnet").exists()
 
 
-@pytest.mark.parametrize(("options", "expected"), [
-    ({"backend": "legacy"}, "1"), ({"nodeport_addresses": ["127.0.0.0/8"]}, "1"), ({"mode": "nftables"}, "0"),
-    ({"localhost_nodeports": False}, "0"), (None, "0")], ids=["legacy", "loopback", "nftables", "off", "ipvs"])
-def test_the_role_reads_from_the_rules_whether_node_ports_need_route_localnet(fleet, options, expected):
-    node = fleet.nodes["node1"]
-    if options:
-        assert node.module(services=[service()], endpoint_slices=[], **options)["changed"]
-    else:
-        node.load("ipv4", "*nat\n:KUBE-SERVICES -\n:KUBE-NODE-PORT -\n"
-                          "-A KUBE-SERVICES -m addrtype --dst-type LOCAL -j KUBE-NODE-PORT\nCOMMIT\n")
-    fleet.role("prerequisites").ok()
-    assert sysctl(node, LOCALNET) == expected
+# ---- IPv6 forwarding ----
 
-
-def test_route_localnet_is_never_switched_off(fleet):
-    node = fleet.nodes["node1"]
-    fleet.role("prerequisites").ok()
-    assert node.module(services=[service()], endpoint_slices=[], mode="nftables")["changed"]
-    assert not fleet.role("prerequisites").ok().changed()
-    assert (sysctl(node, LOCALNET), LOCALNET in saved(fleet)) == ("1", True)
+@pytest.mark.ci
+def test_only_a_cluster_with_ipv6_gets_ipv6_forwarding(fleet):
+    objects = cluster(["10.244.1.5"])
+    for expected in "01":
+        fleet.role("node", node_cluster=str(fleet.write("cluster.json", objects)), node_families=[]).ok()
+        assert sysctl(fleet.nodes["node1"], FORWARDING) == expected
+        objects["items"].append({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node3"},
+                                 "spec": {"podCIDRs": ["10.244.3.0/24", "fd00:3::/64"]}})

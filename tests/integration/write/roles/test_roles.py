@@ -62,7 +62,7 @@ def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
     assert (sysctl(one, FORWARD), (fleet.folder / "sysctl.conf").exists()) == ("0", False)
     applied = fleet.role("prerequisites", **variables).ok()
     assert applied.count("changed") == predicted.count("changed")
-    assert (sysctl(one, FORWARD), sysctl(one, LOCALNET)) == ("1", "1")
+    assert (sysctl(one, FORWARD), sysctl(one, LOCALNET)) == ("1", "0")
     kept = (fleet.folder / "sysctl.conf").read_text()
     assert f"{FORWARD}=1" in kept
     assert not fleet.role("prerequisites", **variables).ok().changed()
@@ -75,7 +75,7 @@ def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
 def prepares(one: Node, folder: Path, **own: Any) -> bool:
     """Run the module of the role prerequisites with these variables, and return whether it has changed the node."""
     values = {**yaml.safe_load((TOP / "roles/prerequisites/defaults/main.yml").read_text()), **DISABLED, **own,
-              "prerequisites_sysctl_file": str(folder / "sysctl.conf"),
+              "node_state_dir": str(folder / "state"), "prerequisites_sysctl_file": str(folder / "sysctl.conf"),
               "prerequisites_modules_file": str(folder / "modules.conf")}
     arguments = prepare_arguments(Variables(values, Templar(None, variables=values)), ALONE)
     result = one.run_module(_prepare_node, arguments, False)
@@ -85,6 +85,7 @@ def prepares(one: Node, folder: Path, **own: Any) -> bool:
 
 def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(nft_node: Node, tmp_path: Path) -> None:
     nft_node.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
+    nft_node.module(services=[service()], endpoint_slices=[], localhost_nodeports=True)
     assert not prepares(nft_node, tmp_path, prerequisites_nodeport_addresses=["192.0.2.0/24"])
     assert sysctl(nft_node, LOCALNET) == "0"
     assert prepares(nft_node, tmp_path, prerequisites_nodeport_addresses=["192.0.2.0/24"],
@@ -114,6 +115,7 @@ def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: Fle
                                          "mount -o remount,bind,ro /proc/sys"), "prerequisites_ip_forward": True}
     fleet.role("prerequisites", **variables, prerequisites_route_localnet="never").ok()
     assert f"{FORWARD}=1" in (fleet.folder / "sysctl.conf").read_text()
+    one.module(services=[service()], endpoint_slices=[], localhost_nodeports=True)
     fleet.role("prerequisites", **variables).failed(
         f"prerequisites: {LOCALNET} is 0 and cannot be set to 1", "use the engine's option --sysctl",
         "or change prerequisites_route_localnet if")
@@ -202,10 +204,10 @@ def test_prerequisites_keep_a_file_of_the_user_and_warn_about_one_that_overrides
 def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> None:
     node = fleet.nodes["node-1"]
     node.exec("sysctl", "-qw", f"{LOCALNET}=0")
-    node.module(services=[service()], endpoint_slices=[], localhost_nodeports=False)
+    node.module(services=[service()], endpoint_slices=[], localhost_nodeports=True)
     done = fleet.role("prerequisites", **DISABLED,
                       **in_mounts(fleet.folder, "mount --bind /dev/null /usr/sbin/xtables-nft-multi"))
-    assert f"{LOCALNET} is not set, because the service rules cannot be read" in done.ok().flat
+    assert f"{LOCALNET} stays as it is, because the rules cannot be read" in done.ok().flat
     assert sysctl(node, LOCALNET) == "0"
 
 
