@@ -12,6 +12,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...module_utils.netfilter.rules.addresses import family_of
+from ...module_utils.trace.compare.effects import LOSSES
+from ..change.judge.gate import BY_CAUSE
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
 from .calico import CalicoChecks
@@ -127,7 +129,8 @@ def weaker_checks(earlier: Mapping[str, EarlierNode], present: Mapping[str, Earl
         for text in (text for text in old.expectations if text not in new.expectations):
             hosts[f"removes or edits the expectation {text}"].append(new.host)
         for effect in (effect for effect in old.refused if effect not in new.refused):
-            hosts[f"no longer refuses {effect}"].append(new.host)
+            if effect != BY_CAUSE or LOSSES not in new.refused:
+                hosts[f"no longer refuses {effect}"].append(new.host)
     return (f"The change {text} on {compact_hosts(names)}" for text, names in hosts.items())
 
 

@@ -118,8 +118,9 @@ argument_specs:
         default: 5000
       node_refuse: &node_refuse
         description:
-          - Effects on new connections that a run must not have, such as C([losses]). That value refuses the losses
-            in the summary of all modules and hosts. Another listed effect also stops the run before it writes. The
+          - By default, a run refuses the losses of edits and of a partial or old export, and writes those that the
+            cluster has caused. A list of effects on new connections replaces that. C([losses]) refuses each loss
+            in the summary of all modules and hosts, and C([]) refuses none. The
             documentation of M(metal.nodenet.kube_nat_chains) lists all effects. C(nodenet_refuse), C(kube_nat_refuse)
             and C(calico_nat_refuse) add to this list.
         type: list

@@ -59,6 +59,6 @@ class Window:
 
     def plan(self, floating_hosts, **variables):
         self.set(floating_hosts, **variables)
-        self.output = self.fleet.playbook("plan").ok().text
+        self.output = self.fleet.playbook("plan", node_refuse=[]).ok().text
         return [(f"{line['text']}. {line['warning']}".rstrip(". "), line["loss"])
                 for line in self.fleet.read(".nodenet/plan.json")["changes"]]

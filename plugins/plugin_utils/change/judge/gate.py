@@ -34,17 +34,14 @@ class Gate(NamedTuple):
 
     @classmethod
     def of(cls, variables: Variables) -> Gate:
-        """Return the gate of a host. Raises ``AnsibleActionFail``.
-
-        Its lists add up. ``node_refuse`` replaces the default, and so does an empty list in another variable.
-        """
+        """Return the gate of a host. Its lists add up. Raises ``AnsibleActionFail``."""
         # A loss can come from several modules together, so any variable refuses those of all.
         of_all = [LOSSES] if LOSSES in _items(variables, REFUSING) else []
         by_module = {}
         for module in MODULE_ORDER:
             names = ("nodenet_refuse", "node_refuse", role_variables(module)["refuse"])
             by_module[module] = list(dict.fromkeys([*of_all, *_items(variables, names)]))
-            if not any(name == "node_refuse" or not resolve(variables, name) for name in _given(variables, names)):
+            if keeps_default({name: resolve(variables, name) for name in _given(variables, names)}):
                 by_module[module].append(BY_CAUSE)
         return cls.of_modules(by_module, _items(variables, _ACCEPTING))
 
@@ -77,6 +74,11 @@ class Gate(NamedTuple):
     def as_fields(self, module: str = "") -> dict[str, Any]:
         """Return the keys that the recorded result of a module gets."""
         return {REFUSED_EFFECTS: list(self.refused_by(module)), ACCEPTED: list(self.accepted)}
+
+
+def keeps_default(given: Mapping[str, Sequence[str]]) -> bool:
+    """Return whether the lists that a user has set add to the default. ``node_refuse`` or an empty one replaces it."""
+    return "node_refuse" not in given and all(given.values())
 
 
 def _given(variables: Variables, names: Iterable[str]) -> list[str]:

@@ -20,6 +20,7 @@ from ...common.variables.expect_variables import read_expectations
 from ...common.variables.resolver import given_value, value_or_default
 from ...common.variables.settings import Variables, audited_modules, unstored_modules
 from ...common.variables.variable_table import VARIABLES
+from ..judge.gate import Gate
 from .probes import describe_probe, probe_steps
 
 SERIAL, TRIES, HAS_GUARD = "nodenet_serial", "node_probe_expectations", "nodenet_commit_confirm"
@@ -56,6 +57,8 @@ class WindowSettings(NamedTuple):
     makes_plan: bool = False
     #: The variables that the user has set. The defaults of ``SERIAL`` and ``GUARD_TIMEOUT`` adapt to the forks.
     given: Sequence[str] = ()
+    #: See ``Gate.is_default``.
+    refuses_by_cause: bool = False
 
     def only(self, names: Collection[str]) -> WindowSettings:
         """Return settings in which all other variables have their defaults."""
@@ -93,6 +96,9 @@ def resolve_settings(variables: Variables, read_serial: Callable[[], list[int | 
         settings.values[SERIAL] = batch_sizes(settings.values[SERIAL])
     if has_plan:
         _add(settings, STORAGE, _storage, variables)
+    # An invalid variable is among the problems.
+    with suppress(AnsibleActionFail):
+        settings = settings._replace(refuses_by_cause=Gate.of(variables).is_default)
     return settings._replace(given=given)
 
 

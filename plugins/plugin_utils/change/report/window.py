@@ -42,7 +42,7 @@ def describe_protections(settings: WindowSettings) -> dict[str, list[str]]:
     """Return the lines about the protections of one host, by subject."""
     subjects: dict[str, Callable[[_Value], Iterator[str]]] = {
         "Strict": _strict, "Batches": partial(_batches, settings.given), "Guard": partial(_guard, settings.given),
-        "Probes": _probes, "Refused effects": _refusals}
+        "Probes": _probes, "Refused effects": partial(_refusals, settings.refuses_by_cause)}
     lines = {}
     for subject, describe in subjects.items():
         try:
@@ -82,7 +82,9 @@ def _probes(value: _Value) -> Iterator[str]:
         yield f"the tasks in {_short_path(file['name'])}"
 
 
-def _refusals(value: _Value) -> Iterator[str]:
+def _refusals(is_by_cause: bool, value: _Value) -> Iterator[str]:
+    if is_by_cause:
+        yield "losses by their cause (the default)"
     for name in _REFUSALS:
         if effects := value(name):
             yield f"{', '.join(effects)} ({name})"

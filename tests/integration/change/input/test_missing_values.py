@@ -73,7 +73,7 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     cases |= {f"{option}-unset": {name: value for name, value in written.items() if name != option}
               for option in lists if option in written}
     cases["written"] = written
-    fleet = Fleet(tmp_path, dict.fromkeys(cases, nft_node), **BASE)
+    fleet = Fleet(tmp_path, dict.fromkeys(cases, nft_node), **BASE, node_refuse=[])
     write_files(tmp_path, {f"host_vars/{host}.yml": {**host_variables(module, options),
                                                      "node_state_dir": written["state_dir"]}
                            for host, options in cases.items()})

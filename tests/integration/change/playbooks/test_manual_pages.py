@@ -67,7 +67,7 @@ def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
 def test_the_exit_codes_of_the_guide(tmp_path):
     with ExitStack() as stack:
         site = Site(stack, tmp_path, "role")
-        site.export(without=["shop/cart"])
+        site.export(emptied=["shop/cart"])
         assert "LOSS" in site.review().ok().stdout
         assert site.review(node_refuse=["losses"]).code == 2
         site.fleet.nodes["node2"].close()

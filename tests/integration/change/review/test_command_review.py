@@ -134,8 +134,8 @@ def test_a_plan_pins_from_each_place_and_a_check_renews_that_of_the_inventory(si
     (site.folder / "host_vars").mkdir()
     site.fleet.write("host_vars/node2.yml", pin)
     assert site.is_refused("The input has changed since the plan")
-    site.review().ok()
-    site.write().ok()
+    site.review(nodenet_accept="shop/cart").ok()
+    site.write(nodenet_accept="shop/cart").ok()
     assert site.hosts_with("shop/cart") == []
 
 
@@ -175,7 +175,7 @@ def test_the_review_of_a_move_between_plays_foresees_the_real_run(site, order, r
 def test_a_reviewed_move_accepts_no_loss_of_the_address(site):
     begin_move(site, nodenet_probes=[{"name": "old node", "retries": 0,
                                       "command": ["test", "{{ inventory_hostname }}", "=", "node1"]}])
-    site.review("--limit=node1").ok()
+    site.review("--limit=node1").failed(f"Losses are refused: floating IP {ADDRESS}")
     lost = site.fleet.read(PLAN)["losses"]
     site.review().ok()
     plan = site.fleet.read(PLAN)

@@ -123,13 +123,13 @@ def test_an_archive_gives_the_preview_of_the_nodes(fleet):
     fleet.playbook("apply", node_calico_nat=True, kube_nat_masquerade_all=True).ok()
     fleet.playbook("collect").ok()
     proposed = manifest(fleet, "all.yml", endpoint_slice("10.244.1.6"), pool(False))
-    fleet.playbook("plan", nodenet_proposed=proposed).ok()
+    fleet.playbook("plan", nodenet_proposed=proposed, node_refuse=[]).ok()
     live = diff_lines(fleet), summary(fleet)
     (fleet.folder / "inventory.yml").write_text(yaml.safe_dump({"all": {"hosts": dict.fromkeys(NAMES), "vars": {
         "ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "missing", "node_families": ["ipv4"],
         "kube_nat_mode": "{{ 'nftables' if inventory_hostname == 'node2' else 'iptables' }}"}}}))
     run_playbook(fleet.folder, "metal.nodenet.plan", nodenet_proposed=proposed,
-                 nodenet_saves=".nodenet/collected.tar.gz").ok()
+                 nodenet_saves=".nodenet/collected.tar.gz", node_refuse=[]).ok()
     assert (diff_lines(fleet), summary(fleet)) == live
 
 

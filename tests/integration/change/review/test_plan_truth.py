@@ -160,7 +160,8 @@ def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path
         "- Probes:", "  - on node[1-2]: shop: HTTPS to the node port 8443, from the controller",
         "  - on node[1-2]: login: the command curl, from the node",
         "  - on node3: unknown, because a variable is invalid or undefined in this run",
-        "- Refused effects:", "  - dropped (nodenet_refuse)", "  - on node1: unblocked (kube_nat_refuse)"]
+        "- Refused effects:", "  - losses by their cause (the default)", "  - dropped (nodenet_refuse)",
+        "  - on node1: unblocked (kube_nat_refuse)"]
     assert "shop: HTTPS to the node port 8443" in (tmp_path / ".nodenet/plan.html").read_text()
     assert not [path for path in (tmp_path / ".nodenet").glob("plan.*") if "SECRET" in path.read_text()]
 

@@ -68,7 +68,7 @@ def test_the_role_and_plan_print_the_same_summary_and_diffs(window):
     run = site(window.fleet, "--check", "--diff", nodenet_dir="saved", **REFUSES)
     run.failed("Losses are refused: blocked range 203.0.113.0/24")
     [summary] = summaries(run)
-    planned = window.fleet.playbook("plan", "--diff").ok()
+    planned = window.fleet.playbook("plan", "--diff").failed("Losses are refused: blocked range 203.0.113.0/24")
     assert (summaries(planned), diff_lines(planned)) == ([summary], diff_lines(run))
     assert "What changes for connections" not in run.stdout
     assert any(line.startswith("+-A cali-cidr-block") for line in diff_lines(run))

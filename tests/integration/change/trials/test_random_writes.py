@@ -103,7 +103,7 @@ def test_each_harmful_write_is_undone_and_no_harmless_one(tmp_path, seed):
                 variables.update(with_ending_sources(events, site))
             if chance.random() < 0.5:
                 events.enter_context(connection_limit(site.hosts["pod2"], 8082))
-            site.set(EXPECT, of_hosts, **variables)
+            site.set(EXPECT, of_hosts, node_refuse=[], **variables)
             run = site.run(way, f"--forks={forks}", play={"serial": [1, "100%"]} if way == "reviews" else {})
         assert working(site.hosts, connections) == connections and not site.has_guards(), run.text
 

@@ -39,12 +39,12 @@ def test_a_later_batch_writes_no_loss_that_has_appeared_after_the_verdict(site):
     """While the canary is probed, node2 gets a Service that the export of the run lacks."""
     (site.folder / "cluster.json").rename(site.folder / "newer.json")
     site.export(without=["shop/cart"])
-    site.write().ok()
+    site.write(nodenet_accept="shop/cart").ok()
     other_run = {"name": "Write node2 from elsewhere", "delegate_to": "node2", "metal.nodenet.kube_nat_chains": {
         "cluster": "newer.json", "node_name": "node2", "detect_local": "{{ kube_nat_detect_local }}",
         "state_dir": str(site.fleet.state_dir("node2")), "remember": True}}
     probe_tasks = site.folder / "probe.yml"
     probe_tasks.write_text(json.dumps([{**other_run, "when": "inventory_hostname == 'node1'"}]))
     site.export(pod=6, without=["shop/cart"])
-    site.write(node_refuse=["losses"], nodenet_probe_tasks=str(probe_tasks)).failed("shop/cart")
+    site.write(nodenet_probe_tasks=str(probe_tasks)).failed("shop/cart")
     assert (site.hosts_with("10.244.1.6:"), site.hosts_with("shop/cart")) == (["node1"], ["node2"])

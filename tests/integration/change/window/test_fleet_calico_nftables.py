@@ -52,7 +52,7 @@ def test_a_change_in_the_tables_of_felix_is_planned_refused_and_rolled_back(flee
     load_felix(one)
     before, foreign = blocks(one), foreign_blocks(one)
     fleet.write("cluster.json", {"kind": "List", "items": recorded_objects("cluster2.json")})
-    variables = {"node_kube_nat": False, "node_takeover": True, "nodenet_allow_empty": True}
+    variables = {"node_kube_nat": False, "node_takeover": True, "nodenet_allow_empty": True, "node_refuse": []}
     checked = fleet.playbook("apply", "--check", "--diff", **variables).ok()
     assert re.search(r"(?m)^\+.*ip daddr 172.16.1.3 counter dnat to 10.244.1.50", checked.stdout), checked.stdout
     fleet.playbook("apply", **variables, nodenet_refuse=["untranslated"]).failed("172.18.1.4")

@@ -121,7 +121,7 @@ def test_deleting_the_last_entries_names_the_empty_list(fleet, is_stored):
     fleet.role("node", **switches, **{f"{MAPPINGS}__web": [WEB], CIDRS: ["203.0.113.0/24"]}).ok()
     run = fleet.playbook("plan", **switches).failed(f"set {MAPPINGS}: []", f"set {CIDRS}: []")
     assert not is_stored or "FelixConfiguration" not in run.text
-    fleet.role("node", **switches, **{MAPPINGS: [], CIDRS: []}).ok()
+    fleet.role("node", **switches, **{MAPPINGS: [], CIDRS: []}, nodenet_accept=WEB["external"]).ok()
     assert "198.51.100.10" not in rules(fleet)
 
 

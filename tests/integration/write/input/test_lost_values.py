@@ -482,7 +482,7 @@ def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
     fleet.playbook("plan", **lost).failed(*words)
     fleet.playbook("apply", **lost).failed(*words)
     assert fleet.saves() == before
-    fleet.role("node", **{**lost, f"{MAPPINGS}__web": []}).ok()
+    fleet.role("node", **{**lost, f"{MAPPINGS}__web": []}, node_refuse=[]).ok()
     assert SECOND["external"] not in fleet.saves()["node1"]["ipv4"]
 
 

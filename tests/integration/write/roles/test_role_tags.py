@@ -51,7 +51,8 @@ def test_a_tag_selects_its_role_alone_and_in_the_role_node(fleet, option, select
 def test_calico_alone_updates_its_stored_configuration_and_is_removed_alone(fleet):
     host, play = fleet.nodes["node1"], site(fleet, ["metal.nodenet.node"])
     fleet.run(play, "--skip-tags=prerequisites", node_persistence=True).ok()
-    fleet.run(play, "--tags=calico_nat", calico_nat_masq_pools=[{"cidr": "10.245.0.0/16", "masquerade": True}]).ok()
+    fleet.run(play, "--tags=calico_nat", calico_nat_masq_pools=[{"cidr": "10.245.0.0/16", "masquerade": True}],
+              nodenet_accept="10.244.0.0/16").ok()
     assert "10.245.0.0/16" in host.exec("ipset", "save")
     assert "10.245.0.0/16" in (fleet.state_dir("node1") / "applied/calico_masq.json").read_text()
     removal = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "remove"}}
