@@ -11,6 +11,9 @@ breaking_changes:
   - >-
     Roles (review) - a run writes no host if two hosts of a play are one machine, or if the ``ansible_host`` of a host
     belongs to another Node than its name. Correct the inventory, or set ``node_name`` if the host is that Node.
+  - >-
+    Roles - at boot, the node agent switches IPv4 forwarding on again if another file has overridden the line in
+    ``/etc/sysctl.d/90-nodenet.conf``. To prevent that, remove the line, and set ``prerequisites_ip_forward`` to false.
 minor_changes:
   - >-
     General - ``.nodenet``, and each other directory that the collection creates for reports or snapshots, gets a

@@ -140,4 +140,9 @@ def _run(options: argparse.Namespace) -> bool:
         return True
     from ..agent.healing.heal import heal, restore
 
-    return restore(state_dir, log) if options.command == "restore" else heal(state_dir, log)
+    if options.command == "heal":
+        return heal(state_dir, log)
+    from ..system.boot_forwarding import restore_forwarding
+
+    # The rollback of an unconfirmed run can restore the file with the sysctls, so it comes first.
+    return all([restore(state_dir, log), restore_forwarding(log)])
