@@ -195,7 +195,7 @@ rules_left:
   type: bool
   version_added: 0.13.0
 reason:
-  description: The expected connections that the run has broken. With C(node_probe_expectations), a node tries these by
+  description: The expected connections that the run has broken. In the write of a role, a node tries these by
     itself.
   returned: for O(state=rolled_back), if the node has already rolled back because of them
   type: str

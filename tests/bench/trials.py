@@ -29,7 +29,7 @@ from support.harness.node import enter_namespace, node
 from support.networks.tried_site import routed_pod
 from support.packets.servers import CountingServers
 
-APPLY, TRYING = ("metal.nodenet.apply",), ("-e", "node_probe_expectations=true")
+APPLY, TRYING = ("metal.nodenet.apply", "-e", "node_probe_expectations=false"), ("-e", "node_probe_expectations=true")
 
 
 def wire(stack, router, servers, at, nodes):

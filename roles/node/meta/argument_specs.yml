@@ -141,8 +141,9 @@ argument_specs:
         elements: dict
       node_probe_expectations: &node_probe_expectations
         description:
-          - Open the connections of O(node_expect) before and after each write, and roll back if one stops working. It
-            is off unless you set it. See docs/expectations.md.
+          - Connect to the cluster's DNS, its API server and the destinations of O(node_expect) before and after each
+            write, and roll back if one stops working. It is on unless you set it to false. With true, a write stops
+            if it cannot try your entries. See docs/expectations.md.
         type: bool
       node_guard: &node_guard
         description:
