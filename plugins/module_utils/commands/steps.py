@@ -33,7 +33,7 @@ from ..reconcile.owner import is_followed_node
 from ..reconcile.result import edits_in, traffic_of_module
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
-from ..system.localnet import ALONE, BEFORE_RULES, PlannedRun, planned_rules
+from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, PlannedRun, planned_rules
 from .missing_input import has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .rule_modules import definition_of, mode_after
@@ -69,7 +69,8 @@ def main() -> None:
     effect_warnings = run.effect_warnings(steps, effects["sysctls"]) if effects and not outlook else []
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
               kube_proxy_mode=run.proxy_mode, remembering=remembering, differing=run.differing, outlook=outlook,
-              other_guard=_other_guard(steps), effect_warnings=effect_warnings)
+              other_guard=_other_guard(steps), effect_warnings=effect_warnings,
+              built_in=run.built_in_trials(steps, request["built_in"]) if request and request.get("built_in") else "")
 
 
 def _update_stored(steps: Sequence[_Step]) -> list[str]:
@@ -179,6 +180,20 @@ class _StepsRun:
         except Exception as error:
             # The result of a write must reach the controller.
             return [printable(f"whether the pools, floating IPs and blocked ranges are in effect is unknown: {error}")]
+
+    def built_in_trials(self, steps: Sequence[_Step], request: Mapping[str, Any]) -> str:
+        """Return the result of ``find_built_in`` for a node with changes. A removal is meant to end connections."""
+        runs = {step["module"]: self._options(step) for step in steps if step["module"] in MODULE_ORDER}
+        edits = edits_in(self.results)
+        prepares = any(self.results.get(stage, {}).get("changed") for stage in (BEFORE_RULES, AFTER_RULES))
+        if not (edits or prepares) or any(self.results.get(name, _FAILED).get("failed") for name in runs):
+            return ""
+        if any(runs[name].get("state") == "absent" for name in edits):
+            return ""
+        from .trials import find_built_in
+        with suppress(NetfilterError):
+            return find_built_in(runs, request)
+        return ""
 
     def find_cut_bridges(self, steps: Sequence[_Step]) -> None:
         """Add what the sysctls of the run do to bridges to the result of the step that sets them."""

@@ -293,7 +293,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     **dict.fromkeys(("node_refuse", "kube_nat_refuse", "calico_nat_refuse"),
                     _setting("list", "plan apply remove", {}, pin=Pin.MORE_ENTRIES, choices=REFUSABLE)),
     "node_expect": _setting("list", "plan apply", {}, pin=Pin.MORE_ENTRIES, elements="raw"),
-    "node_probe_expectations": _setting("bool", "plan apply", {}, default=False, pin=Pin.ON),
+    "node_probe_expectations": _setting("bool", "plan apply", {}, default=True, pin=Pin.ON),
     "node_accept": _setting("list", "plan apply remove", {}, protects=False, harmless=_ACCEPTS_SHOWN),
     **{name: PlaybookVariable(kind, "", per_host=True, protects=True) for name, kind in (
         ("node_guard", "str"), ("kube_nat_guard", "str"), ("calico_nat_guard", "str"), ("node_expect_plans", "dict"),

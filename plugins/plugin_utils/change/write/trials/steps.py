@@ -27,6 +27,7 @@ from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from .....module_utils.sender.pods import Source
 from ....common.cluster.saved_pods import noted_pod_directory
 from ....common.files import write_private
+from ....common.node.membership import WITHOUT_NODE
 from ....common.report.results import UNREACHABLE, error_of
 from ....common.runtime.private_names import remove_sent_files
 from ....common.runtime.python import run_on_node
@@ -100,7 +101,7 @@ def choose_senders(modules: NodeModules, remaining: Collection[str]) -> list[str
     if not writers:
         return []
     orders, request = [writer.order for writer in writers], writers[0].request
-    hosts = {writer.host for writer in writers}
+    hosts = {*(writer.host for writer in writers), *WITHOUT_NODE.all()}
     others = [other for other in modules.settings.expectations.hosts
               if other.host in remaining and other.host not in hosts]
     senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)
