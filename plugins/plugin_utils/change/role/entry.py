@@ -51,7 +51,7 @@ from ..write.commands import Reach
 from ..write.runs import controller_directory
 from .cluster import ClusterFacts, read_snapshot, reads_node_cluster
 from .ipv6 import note_ipv6
-from .membership import with_export
+from .membership import is_left_out, with_export
 from .play_hosts import host_expectations
 from .protections import free_strategy, window_of_use
 from .request import NODE, RoleRequest
@@ -75,6 +75,8 @@ class HostEntry:
         #: The variables as Ansible has passed them.
         self.given = variables.evaluated_once()
         self.is_check = bool(self._task.check_mode)
+        #: Whether :meth:`settings` has found that the host is no Node, and has given it no steps.
+        self.is_left_out = False
 
     @cached_property
     def variables(self) -> Variables:
@@ -182,18 +184,27 @@ class HostEntry:
         self._check(variables)
         gate = Gate.of(variables)
         steps = read_steps(self._task, variables, self.parts, self.request, gate, snapshot)
+        if reads_source and self._gives_something(steps):
+            modules = {module: steps[module] for module in self.modules}
+            self.is_left_out = is_left_out(self._action, variables, modules)
+        if self.is_left_out:
+            steps = {}
         settings = HostSettings(
             self._record.host, steps, self._clusters(steps), str(snapshot.get("source", "")),
             str(variables.read("node_state_dir") or DEFAULT_PATH), variables.is_on("node_takeover"), gate,
             HostExpectations(), window_settings, NodeTimeout(None, 0), server_of(self._action, variables),
             self.request.removes, self.request.role == NODE and {KUBE_NAT, CALICO_NAT} <= {*self.parts},
             self._use_of_node())
-        self._warn_about_cluster(settings.export, window, is_checked=bool(snapshot))
+        self._warn_about_cluster(settings.export, is_checked=bool(snapshot))
         note_ipv6(steps, variables, (ClusterFacts.of(file).has_ipv6 for file in self._exports(settings)))
         return settings._replace(
             timeout=NodeTimeout.of(variables, ClusterFacts.of(settings.export).services, not self.is_check),
-            expectations=host_expectations(self._action, variables, settings) if self.has_rules and self.modules
+            expectations=host_expectations(self._action, variables, settings) if self.has_rules and settings.modules
             else HostExpectations())
+
+    def _gives_something(self, steps: Mapping[str, Options]) -> bool:
+        """A host that has left the cluster can still be cleaned."""
+        return not self.request.removes and any(options.values.get("state") != "absent" for options in steps.values())
 
     def _check(self, variables: Variables) -> None:
         playbook = "plan" if self.is_check else "apply"
@@ -222,7 +233,7 @@ class HostEntry:
 
     def _clusters(self, steps: Mapping[str, Options]) -> dict[str, ModuleCluster]:
         return {module: cluster for module in self.modules
-                if (cluster := module_cluster(self._action, self.given, steps[module]))}
+                if module in steps and (cluster := module_cluster(self._action, self.given, steps[module]))}
 
     def _exports(self, settings: HostSettings) -> Iterator[ReducedFile]:
         """Yield the exports of the modules. A use without modules may run before the cluster exists."""
@@ -233,12 +244,10 @@ class HostEntry:
                 if cluster := module_cluster(self._action, variables, Options({"cluster": files}, {})):
                     yield cluster.file
 
-    def _warn_about_cluster(self, file: ReducedFile | None, window: Window, is_checked: bool) -> None:
+    def _warn_about_cluster(self, file: ReducedFile | None, is_checked: bool) -> None:
         facts = ClusterFacts.of(file)
         for message in () if is_checked else facts.overlaps:
             Display().warning(message)
-        if window.is_strict and self.modules and not facts.has_nodes:
-            Display().warning("nodenet_strict: the input has no Nodes, so this run cannot refuse hosts that are none")
 
     def _use_of_node(self) -> int | None:
         """Return how often the command has used the role ``node`` on the host, with this use; None in another role."""
