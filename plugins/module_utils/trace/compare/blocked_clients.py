@@ -29,10 +29,11 @@ from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
 from ..model.limits import MOST_STEPS, Budget
 from ..model.packets import NEW, Branch, Packets, Step
-from ..model.ranges import complement, intersect, subtract, union
+from ..model.ranges import Ranges, complement, intersect, subtract, union
 from ..model.rules import ACCEPT, DNAT, DROP, REJECT
 from ..model.values import network_ranges
 from .affected import AffectedDestinations, Destination
+from .frontends import has_proxy_rules
 from .other_programs import OtherPrograms, foreign_rules, is_own_chain
 from .shapes import FEWEST_DESTINATIONS, Shapes
 from .traffic import RulesChange
@@ -67,7 +68,7 @@ def new_bypasses(change: RulesChange) -> Bypasses:
     blocks: dict[str, None] = {}
     try:
         changed = AffectedDestinations(rules.before, rules.after, sys.maxsize, rules.changed_sets).find()
-        for block, packets in after.bypasses(changed):
+        for block, packets in after.bypasses(changed, once_per_client=not has_proxy_rules(rules.before)):
             # A Service that gets endpoints again has had its frontend all the time.
             if block not in blocks and not (keeps_jumps and before.is_stopped_by_own_rule(packets)):
                 blocks[block] = None
@@ -126,17 +127,29 @@ class _Firewall:
         frontends = AffectedDestinations(self._untranslated, self._rules, sys.maxsize).find()
         yield from (block for block, _packets in self.bypasses(frontends))
 
-    def bypasses(self, destinations: Sequence[Destination]) -> Iterator[tuple[str, Packets]]:
-        """Yield each block that connections to these destinations bypass, with those connections."""
+    def bypasses(self, destinations: Sequence[Destination],
+                 once_per_client: bool = False) -> Iterator[tuple[str, Packets]]:
+        """Yield each block that connections to these destinations bypass, with those connections.
+
+        ``once_per_client``: leave out the clients that have got in at another frontend, which is much faster.
+        """
+        admitted: list[Ranges] = []
+        for packets, branches in self._delivered(destinations):
+            admitted = [union(admitted)] if once_per_client else []
+            clients = subtract(packets.source, union(admitted))
+            for stopped in self._stopped(packets._replace(source=clients), branches) if clients else ():
+                if self._is_block(steps := _matches(stopped)):
+                    admitted.append(stopped.entered.source)
+                    yield place_of(steps[-1]), stopped.entered
+
+    def _delivered(self, destinations: Sequence[Destination]) -> Iterator[tuple[Packets, list[Branch]]]:
+        """Yield the connections that our rules let in, each with its ways."""
         for packets in self._sent_to(destinations):
             delivered: dict[Packets, list[Branch]] = {}
             for verdict, branch in self._trace(self._rules, packets):
                 if verdict == ACCEPT and any(map(_lets_in, _matches(branch))):
                     delivered.setdefault(branch.entered, []).append(branch)
-            for entered, branches in delivered.items():
-                for stopped in self._stopped(entered, branches):
-                    if self._is_block(steps := _matches(stopped)):
-                        yield place_of(steps[-1]), stopped.entered
+            yield from delivered.items()
 
     def _sent_to(self, destinations: Sequence[Destination]) -> Iterator[Packets]:
         """Yield the connections of all clients. Of the destinations that no rule tells apart, one stands for all."""
