@@ -27,8 +27,6 @@ SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
 #: And ``RunResult.removes_all`` and ``RunResult.lockouts``.
 REMOVES_ALL, LOCKOUTS = "nodenet_removes_all", "nodenet_lockouts"
-#: The first module of a run also has the result of ``commands/cut_bridges.py``.
-CUT_BRIDGES = "nodenet_cut_bridges"
 #: And ``RunResult.obstacle``.
 OBSTACLE = "nodenet_obstacle"
 #: The subject of a lockout that can be neither shown nor ruled out.

@@ -178,12 +178,12 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_proposed_command": PlaybookVariable("str", "molecule_init", {
         "molecule_init": "a shell command that prints the manifests, such as kustomize build. The preview job runs it "
                          "in each directory of nodenet_proposed, for the base and the head"}, may_be_empty=True),
-    "nodenet_refuse": _setting("list", "plan apply remove molecule_init", {
+    "nodenet_refuse": _setting("list", "plan apply prepare remove molecule_init", {
         "plan": "effects on connections that fail the plan. With losses, it fails if the summary has a red line",
         "apply": "effects on connections that this run must not have, such as [losses]. See docs/plans.md. It adds "
                  "to node_refuse, kube_nat_refuse and calico_nat_refuse"},
         pin=Pin.MORE_ENTRIES, choices=REFUSABLE),
-    "nodenet_accept": _setting("list", "plan apply remove", {
+    "nodenet_accept": _setting("list", "plan apply prepare remove", {
         "plan": "subjects whose losses and unknown changes are not refused, as the summary prints them, such as "
                 "shop/old-web, 198.51.100.10 or HelmRelease/*, or the exact names that a refusal prints. It adds to "
                 "node_accept. See docs/plans.md",
