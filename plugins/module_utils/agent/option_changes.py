@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..option_table import AUTO
-from ..reconcile.origin import Origin
+from ..reconcile.origin import DERIVED, Origin
 from ..reconcile.states import ModuleOptions
 from .last_applied import Configuration
 from .last_input import OBJECT_OPTIONS
@@ -67,7 +67,9 @@ def configured_changes(last: Mapping[str, Any],
 
 def _is_configured(setting: Mapping[str, Any]) -> bool:
     """Return whether a detected value has a source that somebody can edit, such as a FelixConfiguration."""
-    return not isinstance(setting["source"], Origin) or setting["source"] in (Origin.PROXY_CONFIG, Origin.NODE_OBJECT)
+    source = setting["source"]
+    return not isinstance(source, Origin) or source in (Origin.PROXY_CONFIG, Origin.NODE_OBJECT, Origin.OTHER_NODES,
+                                                        *DERIVED)
 
 
 def with_observed(known: Mapping[str, tuple[Any, Any]],

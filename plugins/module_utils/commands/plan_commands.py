@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The entry point of the commands ``outlook`` and ``preview``, which only read a node."""
+"""The entry point of the commands ``outlook``, ``preview`` and ``offer``, which only read a node."""
 
 from __future__ import annotations
 
@@ -12,23 +12,27 @@ from ansible.module_utils.basic import AnsibleModule
 
 from . import preview
 from .module_exit import exit_with
+from .node_offer import node_offer
 from .outlook import outlook
 from .run_module import validated_run
 
 
 def main() -> None:
-    """Run a preview if there is a ``request``, and otherwise the outlook of ``runs``."""
+    """Run a preview if there is a ``request``, make the offer for options ``offer``, or the outlook of ``runs``."""
     module = AnsibleModule({"runs": {"type": "list", "elements": "dict"},
                             "compares_all": {"type": "bool", "default": False},
                             "edits": {"type": "dict"},
                             "effects": {"type": "dict"},
                             "expectations": {"type": "raw"},
+                            "offer": {"type": "dict"},
                             "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     params = module.params
     if params["request"]:
         exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(params["request"]))))
+    if params["offer"]:
+        exit_with(module, lambda: node_offer(params["offer"]))
     runs = [validated_run(run["module"], run["options"]) for run in params["runs"]]
     exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"], params["edits"],
                                       params["effects"]))

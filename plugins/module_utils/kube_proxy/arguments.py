@@ -61,6 +61,10 @@ class ProxyParams(ModuleOptions):
     conntrack_cleanup: bool = option("bool", True)
     review: bool = option("bool", False)
     allow_empty: bool = option("bool", False)
+    #: The pools that the role gives ``calico_masq``; see ``detect/pod_networks.py``.
+    pod_pools: Sequence[str] | None = option("list", elements="str")
+    #: Asks for the node's offer. Unless it is empty, it has those of the others; see ``detect/other_nodes.py``.
+    other_nodes: Mapping[str, Any] | None = option("dict")
     #: Only IPVS mode has these three. They are always detected.
     scheduler: str = "rr"
     strict_arp: bool = False
@@ -77,6 +81,11 @@ class ProxyParams(ModuleOptions):
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:
         return {**super().module_arguments(), "required_by": {"endpoint_slices": ["services"]}}
+
+    @classmethod
+    def from_params(cls, params: Mapping[str, Any], check_mode: bool = False) -> ProxyParams:
+        """Convert validated parameters. Only those of a role have what it knows besides the task."""
+        return super().from_params({"pod_pools": None, "other_nodes": None, **params}, check_mode)
 
     def with_kept(self, kept: Mapping[str, Any]) -> ProxyParams:
         gate, cidrs = kept.get("localhost_gate"), kept.get("service_cidrs", [])

@@ -17,6 +17,9 @@ class Origin(str, Enum):
     LAST_APPLIED = "last-applied configuration"
     EARLIER_RUN = "earlier run"
     RULES = "rules on the node"
+    OTHER_NODES = "other nodes"
+    #: A limit of node ports for the time in which the other nodes cannot be read.
+    PROVISIONAL = "IPs of the Node"
     #: These three are derived from the addresses of endpoints.
     POOLS = "IP pools"
     POD_CIDRS = "podCIDRs of the Nodes"
@@ -28,4 +31,4 @@ class Origin(str, Enum):
 
 
 #: The origins of values that stand in for kube-proxy's own. Its ConfigMap replaces them.
-DERIVED = (Origin.POOLS, Origin.POD_CIDRS, Origin.CALICO)
+DERIVED = (Origin.POOLS, Origin.POD_CIDRS, Origin.CALICO, Origin.PROVISIONAL)

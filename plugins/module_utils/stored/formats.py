@@ -40,6 +40,15 @@ def _without_strict(old: Content) -> Content:
     return {**old, "params": {name: value for name, value in old["params"].items() if name != "strict"}}
 
 
+def _with_open_guess(old: Content) -> Content:
+    """Return a last-applied configuration whose next run reads the cluster, if it has no ``detect_local``."""
+    with suppress(LookupError, TypeError):
+        origins = old["kept"]["origins"]
+        if origins["options"]["detect_local"]["origin"] == "default" and "detect_local" not in origins["given"]:
+            return {**old, "kept": {**old["kept"], "origins": {**origins, "has_read_cluster": False}}}
+    return old
+
+
 def _with_losses_by_host(old: Content) -> Content:
     """Return a plan without pins, and with one list of losses by host. Version 4 has one by module and effect."""
     losses: Any = old.get("losses")
@@ -57,10 +66,10 @@ def _with_losses_by_host(old: Content) -> Content:
 #: Version 7 adds ``generation``.
 #: Version 8 can have inline data beside a cluster file. An older agent would restore the entries of that file.
 #: Version 9 can have mappings without ``internal``, with ``named_pods``, and mappings with ``is_named``.
-#: Version 10 lacks the option ``strict``.
+#: Version 10 lacks the option ``strict``, and has more origins of options.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
-    lambda old: {**old, "generation": 0}, dict, dict, _without_strict])
+    lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old))])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.

@@ -17,7 +17,8 @@ case  condition                                                   value
 3     the option has an author that did not guess                 that of the author
 4     the option has no author, and the rules show it             that of the rules
 5     ``detect_local``, unless kube-proxy's rules have none       see ``pod_networks.py``
-6     otherwise                                                   the default
+6     the node is new, and the other nodes know the option        see ``other_nodes.py``
+7     otherwise                                                   the default
 ====  ==========================================================  ====================================================
 
 The ConfigMap replaces the value of case 3 or 4 as follows. If it does not, a warning names both, except in case c.
@@ -32,7 +33,7 @@ d     the author's task has set the option, or both are equal     always
 e     the author had it from the ConfigMap                        unless it would open node ports on all addresses
 f     another option than the addresses of node ports             if it gives the same rules
 g     the author had these addresses from rules                   if it fits those rules
-h     otherwise                                                   never
+h     otherwise                                                   if it selects the addresses that other nodes gave
 ====  ==========================================================  ====================================================
 
 Addresses of node ports that only rules tell are checked last, and the first case that applies decides:
@@ -58,7 +59,8 @@ from ...netfilter.rules.addresses import family_of, parse_network
 from ...reconcile.origin import Origin
 from ..modes import mode_named
 from .cluster import ClusterClues
-from .node_ports import NODE_PORTS, NodePorts
+from .node_ports import NODE_PORTS, NodePorts, selected_addresses
+from .other_nodes import Choice, OtherNodes
 from .past_runs import Known, PastRun
 from .pod_networks import NODE_CIDR, PodNetworks
 from .sources import DEFAULTS, LAYOUT, conflict
@@ -108,6 +110,8 @@ class Clues:
     has_proxy: bool = False
     #: Reads the networks of pods. None if the run has not read the cluster, or if its task sets ``detect_local``.
     pod_networks: Callable[[], PodNetworks] | None = None
+    #: Only a new node has their offers.
+    others: OtherNodes = field(default_factory=OtherNodes)
 
     def decide(self, name: str) -> Decision:
         """Return the value of one of the options in ``DEFAULTS``."""
@@ -117,17 +121,27 @@ class Clues:
         kept = self._kept(name, author)
         if name in self.cluster.options and self._takes_configuration(name, kept, author):  # Case 2.
             configured = Known(self.cluster.options[name], Origin.PROXY_CONFIG)
-            return Decision(configured, self._source(name, configured, author))
-        if kept is None and name == DETECT_LOCAL and (derived := self._derived_pod_networks(author)):  # Case 5.
-            return Decision(derived, derived.origin)
-        if kept is None:  # Case 6.
-            default = Known(DEFAULTS[name], Origin.DEFAULT)
-            return Decision(default, self._source(name, default, author), self._warning_about_reset(name, author))
+            # Nodes can recognise the same pods in different ways.
+            unknown = "" if name == DETECT_LOCAL else self.others.disagreement(name, configured)
+            return Decision(configured, self._source(name, configured, author), unknown=unknown)
+        if kept is None:
+            return self._without_own_source(name, author)
         source = self._source(name, kept, author)
         decision = Decision(kept, source, self._warning_about_conflict(name, kept, source))
         if name == NODE_PORTS and kept.origin is Origin.RULES:
             return self._checked(decision, author)
         return decision
+
+    @property
+    def is_new(self) -> bool:
+        """Whether nothing on the node tells any option."""
+        return not (self.running or self.past) and self.evidence == Evidence()
+
+    @property
+    def is_provisional(self) -> bool:
+        """Whether the node has got its rules while the other nodes could not be read."""
+        last = self.past[0] if self.past and not self.running else None
+        return bool(last and last.derived(NODE_PORTS) and NODE_PORTS not in last.given)
 
     def known_layout(self, layout: str, source: Origin) -> Known:
         """Return a detected version with its origin. One that the node has only kept has that of the earlier run."""
@@ -174,9 +188,21 @@ class Clues:
             return None
         return author.options[name]  # Case 3.
 
-    def _derived_pod_networks(self, author: PastRun | None) -> Known | None:
+    def _without_own_source(self, name: str, author: PastRun | None) -> Decision:
+        """Return the value of an option that neither the node nor the ConfigMap tells."""
+        last = author.derived(name) if author else None
+        if name == DETECT_LOCAL:  # Case 5.
+            choice = Choice(self._derived_pod_networks(last))
+        else:  # Case 6.
+            choice = self.others.choose(name, last)
+        if choice.known:
+            return Decision(choice.known, choice.known.origin, choice.warning)
+        default = Known(DEFAULTS[name], Origin.DEFAULT)  # Case 7.
+        return Decision(default, self._source(name, default, author),
+                        choice.warning or self._warning_about_reset(name, author), choice.unknown)
+
+    def _derived_pod_networks(self, last: Known | None) -> Known | None:
         """Return ``detect_local`` for a node on which nothing shows it; None if it stays without one."""
-        last = author.derived(DETECT_LOCAL) if author else None
         if self.pod_networks is None:
             return last
         # In nftables mode and with masquerade_all, no rule shows that kube-proxy had none. The other options tell
@@ -187,7 +213,7 @@ class Clues:
         if last and last.value == NODE_CIDR and not self.cluster.pod_cidrs and self.evidence.options.get(DETECT_LOCAL):
             # The cluster file has lost the Node.
             last = last._replace(value=self.evidence.options[DETECT_LOCAL])
-        return self.pod_networks().detect_local(last)
+        return self.pod_networks().detect_local(last, self.others.choose(DETECT_LOCAL).known)
 
     def _takes_configuration(self, name: str, kept: Known | None, author: PastRun | None) -> bool:
         """Return whether the value of the ConfigMap replaces what the rules or an earlier run tell."""
@@ -208,7 +234,10 @@ class Clues:
         if kept.origin is Origin.RULES:  # Case g.
             ports = NodePorts.of_value(kept.value, self._default_addresses())
             return ports.fits(configured, self.cluster.primary, self.addresses)
-        return False  # Case h.
+        return kept.origin is Origin.OTHER_NODES and self._selected(configured) == self._selected(kept.value)  # Case h.
+
+    def _selected(self, value: Sequence[str]) -> list[str]:
+        return selected_addresses(value or self._default_addresses(), self.cluster.primary, self.addresses)
 
     def _configuration_fits(self, name: str, configured: Any) -> bool:
         """Return whether the rules do not contradict the value of the ConfigMap."""

@@ -35,6 +35,8 @@ from .gates import has_applied_cluster, with_gates
 from .localhost import detect_gate
 from .newer import with_newer_version
 from .node_ports import NODE_PORTS
+from .offer import offer_of, offer_of_proxy
+from .other_nodes import NewNode, OtherNodes
 from .past_runs import Known, PastRun, past_runs
 from .pod_networks import PodNetworks
 from .running import RunningProxy, ask_proxy
@@ -55,7 +57,7 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     found = _detect(params, context, earlier, own.objects)
     if params.has_desired_state and not found.not_compared:
         knows_version = params.layout != AUTO or (found.detected or {})[LAYOUT]["source"] is Origin.NODE_OBJECT
-        found = with_gates(found, context, earlier)
+        found = with_gates(found, context, earlier, OtherNodes.from_json(params.other_nodes))
         inherited = found.params.with_kept(earlier.params)
         gate = detect_gate(inherited, context.node, found.objects or (), knows_version)
         found = replace(found, params=replace(inherited, localhost_gate=gate))
@@ -65,6 +67,8 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         explicit.append(FEATURE_GATES)
     elif origins:
         origins[FEATURE_GATES] = found.params.feature_gates
+        if found.offer and found.params.feature_gates:
+            found.offer["values"][FEATURE_GATES] = found.params.feature_gates
     return replace(found, table=mode_named(found.params.mode).table, explicit=explicit, is_node=own.is_node,
                    warnings=[*warnings, *found.warnings], origins=origins)
 
@@ -83,7 +87,8 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         return _decide(params, Clues(past=past, mode=params.mode), [], objects, [])
     running = ask_proxy(node)
     if running and not params.takeover and running.mode not in ("", *_accepted_modes(params)):
-        return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name))
+        return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name),
+                         offer=offer_of_proxy(params, node, running))
     detection = _detect_on_node(params, context, earlier, past, objects)
     if runs_beside_proxy(params, node):
         # Such a run only compares.
@@ -104,7 +109,9 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
     is_repeated = not running and _repeats_last_applied(params, earlier, past)
     if not is_told and not is_repeated:
         objects = cluster_objects(params, objects, warnings)
-    reads_rules = params.state == "present" and not is_told and not (is_repeated and earlier.has_applied_tables)
+    may_be_new = params.other_nodes is not None and not (running or past)
+    needs_rules = may_be_new or not (is_told or (is_repeated and earlier.has_applied_tables))
+    reads_rules = params.state == "present" and needs_rules
     clues, origin = _clues_on_node(params, context, past, objects or (), reads_rules)
     if is_repeated and _is_settled(params, clues):
         clues = replace(clues, cluster=ClusterClues(primary=past[-1].primary))
@@ -113,15 +120,36 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
         clues = replace(clues, cluster=read_clues(objects or (), node_name_of(params.node_name), warnings))
         if DETECT_LOCAL in params.unset:
             clues = replace(clues, pod_networks=partial(_pod_networks, params, context, objects or ()))
+    unknown = ""
+    if params.other_nodes and (clues.is_new or clues.is_provisional):
+        clues, origin, unknown = _with_other_nodes(params, clues, origin, objects or ())
     versions += _version_sources(clues)
     detection = _decide(replace(params, mode=clues.mode), clues, versions, objects, warnings)
+    detection = replace(detection, unknown=unknown or detection.unknown,
+                        offer=offer_of(params, node, clues, PastRun.from_json(detection.params.origins, Origin.RULES)))
     return _with_mode(with_newer_version(detection, versions, node, is_managed=bool(earlier.params)), origin)
+
+
+def _with_other_nodes(params: ProxyParams, clues: Clues, origin: Origin | None,
+                      objects: Sequence[Any]) -> tuple[Clues, Origin | None, str]:
+    """Return the clues with the offers of the other nodes, the source of the mode, and why mode or version is open."""
+    others, mode, unknown = OtherNodes.from_json(params.other_nodes), clues.mode, ""
+    if clues.is_new and origin is Origin.PROXY_CONFIG:
+        unknown = others.disagreement("mode", Known(mode, origin))
+    elif clues.is_new and origin is not None:
+        known, unknown, _warning = others.choose("mode")
+        mode, origin = known or (mode, origin)
+    if clues.is_new and params.layout == AUTO and not (others.versions() or clues.cluster.version.versions):
+        unknown = unknown or others.disagreement(LAYOUT)
+    node = NewNode.of(objects, node_name_of(params.node_name), params.node_addresses or clues.addresses,
+                      mode_named(mode).default_nodeport_addresses)
+    return replace(clues, mode=mode, others=others._replace(node=node)), origin, unknown
 
 
 def _pod_networks(params: ProxyParams, context: RunContext, objects: Sequence[Any]) -> PodNetworks:
     interfaces = context.node.interfaces() if params.state == "present" else ()
     return PodNetworks(with_inline_services(objects, None, params.endpoint_slices), node_name_of(params.node_name),
-                       (), interfaces)
+                       params.pod_pools or (), interfaces)
 
 
 def _is_told(params: ProxyParams, of_proxy: Sequence[Source]) -> bool:
@@ -165,7 +193,7 @@ def _repeats_last_applied(params: ProxyParams, earlier: EarlierRuns, past: Seque
     if (params.cluster or earlier.params.get("cluster")) and not has_applied_cluster(params, earlier):
         return False
     applied = past[-1]
-    if not applied.has_read_cluster or params.mode not in (AUTO, applied.mode):
+    if not applied.has_read_cluster or applied.derived(NODE_PORTS) or params.mode not in (AUTO, applied.mode):
         return False
     given = {name: getattr(params, name) for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)}
     return given == applied.given and all(run._replace(place=applied.place) == applied for run in past)
@@ -203,6 +231,8 @@ def _version_sources(clues: Clues) -> list[Source]:
     rules, of_node = Source(Origin.RULES, clues.evidence.versions), clues.cluster.version
     if clues.running:
         return [rules, of_node]
+    if clues.is_new:
+        return [Source(Origin.OTHER_NODES, clues.others.versions()), of_node]
     for run in reversed(clues.past):
         if LAYOUT not in run.given and LAYOUT not in run.options:
             continue
@@ -256,7 +286,7 @@ def _decide(params: ProxyParams, clues: Clues, versions: Sequence[Source], objec
     for name in DEFAULTS:
         if name not in names:
             # The node keeps what it has without the task's value. From now on, the rules do not show that.
-            options[name] = replace(clues, evidence=Evidence()).decide(name).known
+            options[name] = replace(clues, evidence=Evidence(), others=OtherNodes()).decide(name).known
             continue
         decision = clues.decide(name)
         options[name], sources[name] = decision.known, decision.source

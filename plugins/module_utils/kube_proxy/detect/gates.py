@@ -4,7 +4,8 @@
 """Finds the value of the option ``feature_gates``, once the version is known.
 
 A running kube-proxy tells all gates. Without one, a gate has the value of the ConfigMap, else that of the last-applied
-configuration, and without either, that of the last run. The rules tell no gate: a lost rule would look the same.
+configuration, and without either, that of the last run or of the other nodes. The rules tell no gate: a lost rule
+would look the same.
 """
 
 from __future__ import annotations
@@ -23,12 +24,14 @@ from ..arguments import FEATURE_GATES, ProxyParams
 from ..gates import GATE_NAMES, GATES, LOCALHOST_GATE, gate_value, is_on_by_default
 from ..versions import PROXY_VERSIONS, ProxyVersion
 from .cluster import configured_gates
+from .other_nodes import Choice, OtherNodes
 from .running import ask_proxy
 
 _SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 
 
-def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: EarlierRuns) -> Detection[ProxyParams]:
+def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: EarlierRuns,
+               others: OtherNodes | None = None) -> Detection[ProxyParams]:
     """Return the detection with the gates that differ from their defaults. Raises ``ValueError``."""
     params, objects, warnings = detection.params, detection.objects, list[str]()
     version = PROXY_VERSIONS[params.layout]
@@ -52,6 +55,9 @@ def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: 
             sources[Origin.EARLIER_RUN] = _checked(earlier.origins[FEATURE_GATES])
         if inherited is not None:
             sources[Origin.LAST_APPLIED] = _checked(inherited)
+    choice = Choice() if sources or others is None else others.choose(FEATURE_GATES)
+    if choice.known:
+        sources[Origin.OTHER_NODES] = _checked(choice.known.value)
     changed = list(_changed_gates(sources, version))
     gates = {name: value for name, value, _origin in changed}
     detected = detection.detected
@@ -59,7 +65,7 @@ def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: 
         origins = " and ".join(dict.fromkeys(origin for _name, _value, origin in changed))
         detected = {**(detected or {}), FEATURE_GATES: {"value": gates, "source": origins}}
     return replace(detection, params=params.with_detected({FEATURE_GATES: gates}), detected=detected, objects=objects,
-                   warnings=[*detection.warnings, *warnings])
+                   warnings=[*detection.warnings, *warnings], unknown=detection.unknown or choice.unknown)
 
 
 def _changed_gates(sources: Mapping[Origin, Mapping[str, bool]],

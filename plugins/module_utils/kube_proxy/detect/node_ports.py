@@ -10,6 +10,7 @@ Rules have the addresses that the node had, and not the networks that selected t
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from ipaddress import ip_address
 from typing import NamedTuple
 
 from ...netfilter.model import FAMILIES, IPV4, IPV6
@@ -101,6 +102,15 @@ class NodePorts(NamedTuple):
         """Return a text with the addresses that the node no longer has; empty if there are none."""
         former = ", ".join(cidr.partition("/")[0] for cidr in former_addresses(self.addresses, current))
         return former and f"the rules accept node ports on {former}, which this node no longer has"
+
+
+def selected_addresses(value: Sequence[str], primary: Sequence[str], current: Collection[str]) -> list[str]:
+    """Return those of a node's addresses on which a value lets other hosts reach node ports."""
+    networks = _networks(value, primary) or ()
+    reachable = [parse_address(text) for text in sorted(current)
+                 if not (ip_address(text).is_loopback or ip_address(text).is_link_local)]
+    return [address.text for address in reachable if address.family not in _limited_by(networks)
+            or any(network.contains(address) for network in networks)]
 
 
 def _networks(value: Sequence[str], primary: Sequence[str]) -> list[Network] | None:

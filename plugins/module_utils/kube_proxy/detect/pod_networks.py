@@ -11,6 +11,7 @@ condition                                                      value
 =============================================================  =====================================================
 the endpoints lie in pools, or there are only IPPools so far   their network; Calico's interfaces if they have gaps
 they lie in the podCIDRs of their own Nodes                    ``node_cidr``, which no later Node changes
+the other nodes of a run have a value that recognises them     that one
 Calico runs, and so has chosen other addresses                 Calico's interfaces
 otherwise                                                      none
 =============================================================  =====================================================
@@ -68,9 +69,9 @@ class PodNetworks:
         self._has_calico = has_calico(objects) or any(map(_has_calico_annotation, nodes)) or any(
             name.startswith(_CALICO_LINKS["interface"]) for name in interfaces)
 
-    def detect_local(self, last: Known | None) -> Known | None:
+    def detect_local(self, last: Known | None, of_others: Known | None = None) -> Known | None:
         """Return the value; None if nothing tells it. That of the last run stays unless it misses pods."""
-        derived = next((known for known in self._candidates() if self._recognises_most(known.value)), None)
+        derived = next((known for known in self._candidates(of_others) if self._recognises_most(known.value)), None)
         if last is None or derived is None:
             return last or derived
         pods = list(self._pods)
@@ -80,7 +81,7 @@ class PodNetworks:
         misses_pods = any(pod.is_recognised_by(derived.value) and not pod.is_recognised_by(last.value) for pod in pods)
         return derived if misses_pods else last
 
-    def _candidates(self) -> Iterator[Known]:
+    def _candidates(self, of_others: Known | None) -> Iterator[Known]:
         cidrs = [[str(network) for network in collapse_addresses(  # type: ignore[type-var]
             ip_network(pool.text) for pool in self._pools if pool.family == family)] for family in FAMILIES]
         # kube-proxy takes one network of each family. A wider one would take other hosts for pods.
@@ -92,6 +93,9 @@ class PodNetworks:
             yield Known(_CALICO_LINKS, Origin.POOLS)
         if self._pods and self._own_networks:
             yield Known(NODE_CIDR, Origin.POD_CIDRS)
+        # Without Nodes, their rules can have their own podCIDRs.
+        if self._pods and self._of_nodes and of_others and of_others.value and of_others.value != NODE_CIDR:
+            yield of_others
         # If only this Node lacks its podCIDRs, the next run finds them.
         if self._pods and self._has_calico and not self._recognises_most(NODE_CIDR):
             yield Known(_CALICO_LINKS, Origin.CALICO)
