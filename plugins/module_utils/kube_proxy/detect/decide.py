@@ -191,10 +191,8 @@ class Clues:
     def _without_own_source(self, name: str, author: PastRun | None) -> Decision:
         """Return the value of an option that neither the node nor the ConfigMap tells."""
         last = author.derived(name) if author else None
-        if name == DETECT_LOCAL:  # Case 5.
-            choice = Choice(self._derived_pod_networks(last))
-        else:  # Case 6.
-            choice = self.others.choose(name, last)
+        # Cases 5 and 6.
+        choice = Choice(self._derived_pod_networks(last)) if name == DETECT_LOCAL else self.others.choose(name, last)
         if choice.known:
             return Decision(choice.known, choice.known.origin, choice.warning)
         default = Known(DEFAULTS[name], Origin.DEFAULT)  # Case 7.
