@@ -23,6 +23,7 @@ from ..plugin_utils.change.role.entry import HostEntry
 from ..plugin_utils.change.role.judging import PlayHosts, join_unchanged, summarise
 from ..plugin_utils.change.role.looking import HostLook
 from ..plugin_utils.change.role.membership import is_left_out
+from ..plugin_utils.change.role.new_nodes import choose_hosts, read_offer
 from ..plugin_utils.change.role.protections import free_strategy
 from ..plugin_utils.change.role.request import REQUEST, RoleRequest
 from ..plugin_utils.change.role.rollout import batches_result, begin_turn, end_batch, write_alone
@@ -42,7 +43,7 @@ from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 from ..plugin_utils.common.variables.variable_checks import check_variables
 
 #: If one of these steps fails, a rollback must not undo the run before this one.
-_ENDING_RUN = ("look", "join", "refuse", "begin", "write_alone", "end_batch")
+_ENDING_RUN = ("look", "finish_look", "join", "refuse", "begin", "write_alone", "end_batch")
 #: A host that has passed one of these has its desired state.
 _ENDING_TURN = ("confirm", "write_alone")
 
@@ -59,7 +60,9 @@ class ActionModule(Step):
         gc.freeze()
         steps: dict[str, Callable[..., dict[str, Any]]] = {
             "check_variables": self._check_variables, "find_node": self._find_node,
-            "look": self._look, "join": self._join,
+            "look": self._look, "finish_look": self._finish_look, "join": self._join,
+            "choose_offers": lambda: choose_hosts(self, self.variables, self._record.review),
+            "read_offer": lambda host: read_offer(self, self.variables, host),
             "summarise": self._summarise, "refuse": self._refuse,
             "batches": lambda: batches_result(self._record.review, self._hosts.batch),
             "begin": lambda: begin_turn(self._modules, self._entry().with_current_objects),
@@ -124,6 +127,9 @@ class ActionModule(Step):
         look = HostLook(self, self.variables, self._request())
         self._record = look.record
         return look.run()
+
+    def _finish_look(self) -> dict[str, Any]:
+        return HostLook(self, self.variables, self._request(), self._record).run()
 
     def _join(self) -> dict[str, Any]:
         return shown_as_skipped() if self._record.error else join_unchanged(self._modules)

@@ -12,7 +12,7 @@ from ..agent.earlier_runs import read_earlier_runs
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..node_state.check_mode import CheckModeState
-from ..reconcile.context import RunContext
+from ..reconcile.context import OFFER, RunContext
 from ..reconcile.detection import detect_options
 from ..state_dir import StateDir
 
@@ -22,4 +22,5 @@ def node_offer(options: Mapping[str, Any]) -> dict[str, Any]:
     params = ProxyParams.from_some({**options, "services": [], "other_nodes": {}}, check_mode=True)
     context = RunContext(params, KUBE_NAT_CHAINS.tables, CheckModeState(params.lock_timeout, read_only=True))
     earlier = read_earlier_runs(StateDir(params.state_dir), KUBE_NAT_CHAINS.name)
-    return {"changed": False, "offer": detect_options(KUBE_NAT_CHAINS, params, context, earlier).offer}
+    detect_options(KUBE_NAT_CHAINS, params, context, earlier)
+    return {"changed": False, OFFER: context.offer}

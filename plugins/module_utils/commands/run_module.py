@@ -29,7 +29,7 @@ from ..messages import first_names, printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.plan.client_blocks import BypassWarning
 from ..node_state.check_mode import CheckModeState
-from ..reconcile.context import RunContext
+from ..reconcile.context import OFFER, RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
@@ -78,8 +78,9 @@ class OpenResult:
             harms = frontend_harms(module, result.plans, self.context)
         admits = any(harm.kind == BLOCKED_CLIENTS for harm in harms)
         warnings = [warning for warning in self.context.warnings if not (admits and isinstance(warning, BypassWarning))]
-        return {**result.to_json(findings_of(module, result)), OWN_SHA256: "".join(hashes),
-                HARMS: list(map(list, harms)), WARNINGS: [printable(text_of(warning)) for warning in warnings]}
+        return {**result.to_json(findings_of(module, result)), **_offer_field(self.context),
+                OWN_SHA256: "".join(hashes), HARMS: list(map(list, harms)),
+                WARNINGS: [printable(text_of(warning)) for warning in warnings]}
 
     def _own_traffic(self) -> TrafficEffects:
         # A run without changes loads no code that compares traffic.
@@ -186,7 +187,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
             open_results[definition.name] = OpenResult(result, context)
         if definition.has_services:
             effects = {ORIGINS: result.origins}
-    return {**_as_json(definition.name, result, options), **effects}
+    return {**_as_json(definition.name, result, options), **effects, **_offer_field(context)}
 
 
 def _refuse_harm(plan: RunPlan, context: RunContext) -> None:
@@ -194,6 +195,10 @@ def _refuse_harm(plan: RunPlan, context: RunContext) -> None:
     from .default_refusal import refuse_harm
 
     refuse_harm(plan, context)
+
+
+def _offer_field(context: RunContext) -> dict[str, Any]:
+    return {OFFER: context.offer} if context.offer else {}
 
 
 def _as_json(module: str, result: RunResult, options: ModuleOptions) -> dict[str, Any]:

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
 #: Table and name of a chain in which kube-proxy always has rules.
 _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
+#: The field of a result that has ``RunContext.offer``.
+OFFER = "offer"
 
 
 class WriteNeeded(Exception):
@@ -81,6 +83,8 @@ class RunContext:
         self.task: Task | None = None
         #: A module's ``detect`` describes here a name in the task that matches nothing, and that costs a working rule.
         self.misspelled_name = ""
+        #: If a role asks for it, ``detect`` puts here what the node tells new nodes about kube-proxy's options.
+        self.offer: dict[str, Any] = {}
         self._rules: list[CurrentRules] | None = None
 
     def with_options(self, changes: Mapping[str, Any]) -> RunContext:

@@ -83,8 +83,6 @@ class Detection(Generic[Params_co]):
     changes_entries: bool = False
     #: The options of the run that differ from those of the task, because it also writes the entries of other tasks.
     run_options: Mapping[str, Any] = field(default_factory=dict)
-    #: What the node tells new nodes about kube-proxy's options, as JSON. Empty unless a role asks for it.
-    offer: Mapping[str, Any] = field(default_factory=dict)
     #: False if the cluster has Nodes, and none of them is this host.
     is_node: bool = True
 

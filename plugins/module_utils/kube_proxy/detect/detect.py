@@ -51,7 +51,7 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
     params = replace(params, layout=layout_of(params.layout))
     warnings: list[str] = []
-    own = find_own_node(node_name_of(params.node_name), params, objects, warnings)
+    own = find_own_node(node_name_of(params.node_name), params, objects, warnings, context.node)
     if own.name != node_name_of(params.node_name):
         params = replace(params, node_name=own.name)
     found = _detect(params, context, earlier, own.objects)
@@ -67,8 +67,8 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         explicit.append(FEATURE_GATES)
     elif origins:
         origins[FEATURE_GATES] = found.params.feature_gates
-        if found.offer and found.params.feature_gates:
-            found.offer["values"][FEATURE_GATES] = found.params.feature_gates
+        if context.offer and found.params.feature_gates:
+            context.offer["values"][FEATURE_GATES] = found.params.feature_gates
     return replace(found, table=mode_named(found.params.mode).table, explicit=explicit, is_node=own.is_node,
                    warnings=[*warnings, *found.warnings], origins=origins)
 
@@ -87,8 +87,8 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         return _decide(params, Clues(past=past, mode=params.mode), [], objects, [])
     running = ask_proxy(node)
     if running and not params.takeover and running.mode not in ("", *_accepted_modes(params)):
-        return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name),
-                         offer=offer_of_proxy(params, node, running))
+        context.offer = offer_of_proxy(params, node, running)
+        return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name))
     detection = _detect_on_node(params, context, earlier, past, objects)
     if runs_beside_proxy(params, node):
         # Such a run only compares.
@@ -125,8 +125,8 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
         clues, origin, unknown = _with_other_nodes(params, clues, origin, objects or ())
     versions += _version_sources(clues)
     detection = _decide(replace(params, mode=clues.mode), clues, versions, objects, warnings)
-    detection = replace(detection, unknown=unknown or detection.unknown,
-                        offer=offer_of(params, node, clues, PastRun.from_json(detection.params.origins, Origin.RULES)))
+    detection = replace(detection, unknown=unknown or detection.unknown)
+    context.offer = offer_of(params, node, clues, PastRun.from_json(detection.params.origins, Origin.EARLIER_RUN))
     return _with_mode(with_newer_version(detection, versions, node, is_managed=bool(earlier.params)), origin)
 
 

@@ -14,6 +14,8 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import WRONG_CLUSTER
 from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
 from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.felix.ip_pools import read_pools
+from ....module_utils.reconcile.context import OFFER
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.outlook_fields import FoundCauses
 from ....module_utils.reconcile.result import CAUSES, edits_in
@@ -30,6 +32,7 @@ from .host_record import HostRecord, StepResult
 from .host_settings import STOP_HEALING, HostSettings
 from .host_steps import GUARD, HostSteps, plain, with_cached_cluster
 from .loss_facts import add_export_facts, note_unchanged_services
+from .offers import note_offer
 
 _Results = Mapping[str, Mapping[str, Any]]
 
@@ -88,8 +91,10 @@ class NodeModules:
         """Keep what the look has learned from a module, and return its result with what the controller adds."""
         sent, result = known
         self.sent[module] = sent
-        # The node has corrected these options.
-        self.options(module).values.update({name: sent[name] for name in ("remember", "kube_proxy_mode")
+        if module == KUBE_PROXY:
+            note_offer(self.host, result.pop(OFFER, None))
+        # The node has corrected the first two options, and the write must also have the third.
+        self.options(module).values.update({name: sent[name] for name in ("remember", "kube_proxy_mode", "pod_pools")
                                             if name in sent})
         self.record.has_wrong_cluster |= bool(result.pop(WRONG_CLUSTER, False))
         note_addresses(self.host, result, is_check=is_check)
@@ -103,11 +108,22 @@ class NodeModules:
     def _for_look(self, step: str) -> Options:
         values, variables = self.settings.steps[step]
         demands: dict[str, Any] = {}
+        if step == KUBE_PROXY:
+            demands.update(other_nodes=values.get("other_nodes", {}), pod_pools=self._listed_pools())
         if step == KUBE_PROXY and self.settings.window.separates_endpoints:
             demands["review"] = True
         if step in MODULE_ORDER and self.settings.server:
             demands["keep_reachable"] = self.settings.server
         return Options({**values, **demands}, variables)
+
+    def _listed_pools(self) -> list[str]:
+        """Return the pools that the variables give ``calico_masq``. That module reports invalid ones."""
+        masquerade = self.settings.steps.get("calico_masq")
+        try:
+            pools = read_pools(masquerade.values.get("pools") or ())[0] if masquerade else []
+        except (ValueError, TypeError):
+            return []
+        return [pool.network.text for pool in pools]
 
     def with_contradictions(self, module: str, result: dict[str, Any]) -> dict[str, Any]:
         """Return the result of a module with the warnings about options that contradict the export."""

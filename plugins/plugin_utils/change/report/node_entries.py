@@ -5,10 +5,12 @@
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from ....module_utils.reconcile.origin import Origin
 from ....module_utils.trace.compare.effects import Effect
 from ....module_utils.trace.compare.losses import Failure
 from ...common.report.groups import ModuleResult
@@ -18,6 +20,8 @@ from ..judge.verdict import Harm, Risk, Verdict
 from .causes import CausedChange, HostEdits
 from .effect_lines import effect_lines
 from .entries import ADDED, REMOVED, EffectLine, Entry, EntryKind, counted_as
+
+_MOST_SOURCE_LINES = 8
 
 
 class FleetNodes(NamedTuple):
@@ -29,17 +33,43 @@ class FleetNodes(NamedTuple):
     gone: Mapping[str, bool]
     #: The hosts whose rules are removed.
     retired: Sequence[str]
+    #: For each host in ``new``: where its options come from, as lines of text.
+    options: Mapping[str, Sequence[str]] = {}
 
     @classmethod
     def of(cls, hosts: Mapping[str, Sequence[ModuleResult]]) -> FleetNodes:
         """Read the results of the modules on each host."""
-        new, gone = {}, defaultdict[str, bool](bool)
+        new, options, gone = {}, {}, defaultdict[str, bool](bool)
         for host, module in ((host, module) for host, modules in hosts.items() for module in modules):
             if "first_services" in module.causes:
-                new[host] = module.causes["first_services"]
+                new[host], options[host] = module.causes["first_services"], _option_sources(module)
             for name, is_this_host in module.left_nodes.items():
                 gone[name] |= is_this_host or name in hosts
-        return cls(new, gone, [host for host, modules in hosts.items() if is_retired(modules)])
+        return cls(new, gone, [host for host, modules in hosts.items() if is_retired(modules)], options)
+
+
+def _option_sources(module: ModuleResult) -> list[str]:
+    """Return a line for each source of detected options."""
+    by_source: dict[str, list[str]] = defaultdict(list)
+    for name, setting in module.detected.items():
+        by_source[setting["source"]].append(f"{name} {_option_text(setting['value'])}")
+    return [f"{'by default' if source == Origin.DEFAULT else f'from {source}'}: {', '.join(options)}"
+            for source, options in by_source.items()]
+
+
+def _option_text(value: Any) -> str:
+    if isinstance(value, Mapping) and "cidrs" in value:
+        value = value["cidrs"] or f"{value['mode']} {value['interface'] or ''}".strip()
+    return value if isinstance(value, str) else json.dumps(value).replace('"', "")
+
+
+def _source_lines(nodes: FleetNodes, hosts: Sequence[str]) -> list[EffectLine]:
+    hosts_by_line: dict[str, list[str]] = defaultdict(list)
+    for host in hosts:
+        for line in nodes.options.get(host, ()):
+            hosts_by_line[line].append(host)
+    return [EffectLine(line if len(own) == len(hosts) else f"{compact_hosts(own)}, {line}")
+            for line, own in list(hosts_by_line.items())[:_MOST_SOURCE_LINES]]
 
 
 def new_node_entries(nodes: FleetNodes, hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook],
@@ -59,7 +89,8 @@ def new_node_entries(nodes: FleetNodes, hosts: Mapping[str, HostEdits], outlooks
         detail += f" and {counted_as(entries, 'Calico entry', 'Calico entries')}" if entries else ""
         warnings = [f"{entry.title}: {warning}" for entry in first_entries
                     if not set(entry.hosts).isdisjoint(its_hosts) for warning in entry.warnings]
-        effects = effect_lines([row for rows in harmful.values() for row in rows], its_hosts)
+        effects = [*effect_lines([row for rows in harmful.values() for row in rows], its_hosts),
+                   *_source_lines(nodes, its_hosts)]
         yield Entry(EntryKind.NODE, _title(its_hosts), its_hosts, detail, ADDED, effects, warnings, names=its_hosts,
                     shows_hosts=False), harmful
 

@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The first task of the role: reads the variables of one host, looks at its node, and adds its changes to the review.
 
-A host without changes is done after this task, unless the changes of another host need a verdict.
+A host without changes is done after this task, unless the changes of another host need a verdict. The look of a new
+node waits for the options of the others, and ends in a later task; see ``new_nodes.py``.
 """
 
 from __future__ import annotations
@@ -27,12 +28,13 @@ from ...common.runtime.task_result import shown_as_skipped
 from ...common.runtime.time_limit import TIMED_OUT, set_timeout
 from ...common.selection.host_pattern import count_beyond_limit
 from ...common.step import INPUT_ERRORS
-from ...common.variables.settings import Variables
+from ...common.variables.settings import KUBE_PROXY, Variables
 from ..journal.entries import JournalStep, all_entries, enter
 from ..journal.records import Looked
 from ..journal.result import REMOVE, ROLE, written_modules
 from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import HostRecord
+from ..look.host_settings import HostSettings
 from ..look.host_steps import HostSteps
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError, NodePlan, compare_input, node_plan, refuse_obstacles, step_errors
@@ -48,6 +50,7 @@ from ..write.result import begin_result
 from ..write.runs import attempts_directory, end_failed_attempt
 from ..write.undo import roll_back_run
 from .entry import HostEntry
+from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
@@ -59,12 +62,15 @@ from .uses import joined_record
 class HostLook:
     """The task on one host."""
 
-    def __init__(self, action: Any, variables: Variables, request: RoleRequest) -> None:
-        """``action``: the plugin of the task."""
+    def __init__(self, action: Any, variables: Variables, request: RoleRequest,
+                 waiting: HostRecord | None = None) -> None:
+        """``action``: the plugin of the task. ``waiting``: the record of a look that this task finishes."""
         self._action, self._task, self._request = action, task_of(action), request
         self._host, self._play = str(variables.raw["inventory_hostname"]), play_id(self._task.get_play())
-        self.record = HostRecord(self._host, HostRecord.read(self._host).reviews)
-        self.record.begin_review(f"{self._play if request.joins_review else f'own-{self._play}'}-{request.kind}")
+        self.record = waiting or HostRecord(self._host, HostRecord.read(self._host).reviews)
+        if waiting is None:
+            self.record.begin_review(f"{self._play if request.joins_review else f'own-{self._play}'}-{request.kind}")
+        self._waits = False
         self._entry = HostEntry(action, variables, request, self.record)
         self._variables, self._is_check = self._entry.given, self._entry.is_check
         #: What is known about the use, also if a variable turns out to be invalid.
@@ -76,8 +82,7 @@ class HostLook:
         if not self._entry.parts:
             return shown_as_skipped()
         try:
-            self._begin()
-            result = self._look()
+            result = self._finish_waiting(record.settings) if record.settings else self._look()
         except StoppedError:
             record.save()
             raise
@@ -95,6 +100,7 @@ class HostLook:
             # Ansible prints all fields of a failure, and the host runs no task that reads them.
             return result
         return {**result, "is_joined": record.is_joined, "marker": str(marker_of(record.review)),
+                "waits": self._waits, "new_nodes": str(new_nodes_marker(record.review)),
                 "unjoined": str(unjoined_marker_of(record.review)),
                 "is_in_step": not free_strategy(self._task.get_play())}
 
@@ -109,10 +115,14 @@ class HostLook:
             record.command = self._request.command
             once_per_run(C.DEFAULT_LOCAL_TMP, f"result {record.review}", (), self._begin_result)
         stop_unless_allowed(self._host, JournalStep.LOOK, self._task)
+        if entry.makes_plan and not self._request.plan_name:
+            remove_last_review(self._variables, self._request.role, entry.folder)
+        self._describe_use()
+
+    def _describe_use(self) -> None:
+        entry = self._entry
         if entry.makes_plan:
             self._use["report_folder"] = entry.folder
-            if not self._request.plan_name:
-                remove_last_review(self._variables, self._request.role, entry.folder)
         if entry.is_pinned:
             self._use.update(is_pinned=True, needs_all_hosts=True)
             if self._is_check:
@@ -128,8 +138,9 @@ class HostLook:
             begin_result(REMOVE if self._request.removes else ROLE, hosts, self._variables)
 
     def _look(self) -> dict[str, Any]:
-        record, entry = self.record, self._entry
-        settings = record.settings = entry.settings()
+        self._begin()
+        record = self.record
+        settings = record.settings = self._entry.settings()
         if not settings.steps:
             self._enter_look()
             record.save()
@@ -141,7 +152,29 @@ class HostLook:
         if problem := settings.window.lost_protections(self._host):
             raise HostRefusedError(problem)
         compare_input(settings)
-        shown = self._read_node(modules)
+        installed, done = self._read_node(modules)
+        if not waits_for_others(settings, self._variables):
+            return self._finish(modules, installed, done)
+        self._waits = True
+        record.save()
+        new_nodes_marker(record.review).touch()
+        marker_of(record.review).touch()
+        return modules.steps.with_ansible_fields(done)
+
+    def _finish_waiting(self, settings: HostSettings) -> dict[str, Any]:
+        """Look at a new node again if the other nodes have something to tell."""
+        self._describe_use()
+        set_timeout(self._action, self._host, settings.timeout)
+        modules = NodeModules(HostSteps(self._action, self._variables.raw), self.record, settings)
+        if others := other_nodes(self._action, self._variables, settings, self.record.review):
+            modules.options(KUBE_PROXY).values["other_nodes"] = others
+            return self._finish(modules, *self._read_node(modules))
+        return self._finish(modules, note_system_changes(modules), {})
+
+    def _finish(self, modules: NodeModules, installed: dict[str, Any], done: dict[str, Any]) -> dict[str, Any]:
+        """Add the changes to the review, and return the result of the task. Arguments: from ``_read_node``."""
+        record, settings, entry = self.record, modules.settings, self._entry
+        shown = self._shown(modules, installed, done)
         self._check_protections(modules)
         if not self._is_check and (record.work or settings.window.has_current_endpoints):
             record.settings = settings._replace(reach=entry.reach())
@@ -151,9 +184,9 @@ class HostLook:
             shown = {**shown, "invocation": {"module_args": modules.sent}}
         return modules.steps.with_ansible_fields(shown)
 
-    def _read_node(self, modules: NodeModules) -> dict[str, Any]:
-        """Fill the record, and return what the task shows. Raises ``AnsibleError`` and ``HostRefusedError``."""
-        record, is_check = self.record, self._is_check or modules.settings.is_removal
+    def _read_node(self, modules: NodeModules) -> tuple[dict[str, Any], dict[str, Any]]:
+        """Fill the record. Return the results of the package manager's check and of ``_clear_the_way``."""
+        is_check = self._is_check or modules.settings.is_removal
         modules.look(is_check)
         installed, done = note_system_changes(modules), {}
         if not self._is_check and (done := self._clear_the_way(modules)):
@@ -161,6 +194,11 @@ class HostLook:
             installed = note_system_changes(modules)
         if errors := step_errors(modules):
             raise AnsibleActionFail(errors)
+        return installed, done
+
+    def _shown(self, modules: NodeModules, installed: dict[str, Any], done: dict[str, Any]) -> dict[str, Any]:
+        """Return what the task shows. Raises ``AnsibleError`` and ``HostRefusedError``."""
+        record = self.record
         results = {step: known.result for step, known in record.results.items() if not known.result.get("failed")}
         self._warn_about_selection(results)
         if self._request.is_first_play:

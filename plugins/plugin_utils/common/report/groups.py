@@ -68,6 +68,8 @@ class ModuleResult:
     review: Mapping[str, Any] = field(default_factory=dict)
     #: The field ``option_changes`` of the result.
     option_changes: Sequence[Mapping[str, Any]] = ()
+    #: The field ``detected`` of the result.
+    detected: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     #: What an audit returns for the checks across nodes.
     summary: dict[str, Any] = field(default_factory=dict)
     #: False if the result has the field ``not_compared``.
@@ -231,6 +233,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"), review=result.get("review") or {},
+        detected=result.get("detected") or {},
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
         is_compared=not result.get("not_compared"),
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),

@@ -1,0 +1,28 @@
+---
+# A new node takes the options of kube-proxy from the others, so its look ends here.
+- name: Find nodes that know the options of kube-proxy
+  metal.nodenet._change_step:
+    step: choose_offers
+  register: fleet_offers
+  run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
+
+- name: Read the options of kube-proxy on other nodes
+  metal.nodenet._change_step:
+    step: read_offer
+    arguments:
+      host: "{{ fleet_item }}"
+  delegate_to: "{{ fleet_item | default(omit) }}"
+  loop: "{{ fleet_offers.hosts }}"
+  loop_control:
+    loop_var: fleet_item
+  run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
+  ignore_errors: true  # noqa: ignore-errors
+  ignore_unreachable: true
+
+- name: Look at the new node
+  metal.nodenet._change_step:
+    step: finish_look
+  when: fleet_look.waits
+
+- name: Judge and write the changes
+  ansible.builtin.import_tasks: judge.yml
