@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_ste
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import TRIES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.entry import HostEntry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.play_hosts import with_other_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.request import RoleRequest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.after_rollback import (
     finish_trials,
@@ -24,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.entry_lists import EXPECT, parts_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import resolve
 
 
@@ -36,7 +38,8 @@ class ActionModule(Step):
     def step(self, choice: dict[str, Any], rollback: dict[str, Any], tries: str | None) -> dict[str, Any]:
         """Add the outcome of a host to the journal, or the lines about all connections."""
         if tries == "node":
-            if not resolve(self.variables, TRIES):
+            names = (EXPECT, *parts_of(EXPECT, self.variables.raw))
+            if not (any(map(self.variables.raw.get, names)) and resolve(self.variables, TRIES)):
                 return shown_as_skipped()
             try_on_node(self.host, self._modules)
             return {}
@@ -53,7 +56,9 @@ class ActionModule(Step):
 
     def _modules(self) -> NodeModules:
         record = HostRecord(self.host)
-        settings = HostEntry(self, self.variables, RoleRequest(), record).settings(reads_source=False)
+        entry = HostEntry(self, self.variables, RoleRequest(), record)
+        settings = entry.settings(reads_source=False)
+        settings = settings._replace(expectations=with_other_hosts(self, entry.variables, settings))
         return NodeModules(HostSteps(self, self.variables.raw), record, settings)
 
     def _outcome(self, choice: dict[str, Any], rollback: dict[str, Any]) -> Outcome:

@@ -87,7 +87,8 @@ LATER_CHANGES = Format("later changes")
 #: The same holds for this one.
 RUN_WRITES = Format("writes of runs")
 #: And for this one.
-OWN_TRIALS = Format("trials of a guard")
+#: Version 2 adds ``is_built_in``, ``is_hopeless``, ``is_optional`` and ``hopeless``, each with a default.
+OWN_TRIALS = Format("trials of a guard", [dict])
 #: And for this one.
 LEFT_RULES = Format("left rules")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.

@@ -15,7 +15,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ....module_utils.commands.prepare_node import PrepareOptions
 from ....module_utils.expectations.expectation import Expectation, as_address
 from ....module_utils.expectations.layout import is_within
-from ....module_utils.expectations.results import ExpectationRequest
+from ....module_utils.expectations.results import ExpectationRequest, module_with_objects
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
 from ....module_utils.netfilter.rules.addresses import family_of
@@ -60,8 +60,7 @@ class HostExport:
 
         ``sent``: the arguments of each module.
         """
-        module = next((name for name, options in sent.items() if options.get("cluster") or "services" in options),
-                      next(iter(sent)))
+        module = module_with_objects(sent)
         settings, expectations = self._settings, self._settings.expectations
         names = settings.node_names(module)
         pods, named_pods = self._needed_pods(expectations.entries, names)

@@ -41,7 +41,7 @@ class HostExpectations(NamedTuple):
     own: Sequence[RequestedEntry] = ()
     #: The entries that only other hosts of the play have. A change of this host can break them.
     of_others: Sequence[Expectation] = ()
-    #: Only a run that tries connections has them.
+    #: Only a host whose write tries connections has them.
     hosts: Sequence[OtherHost] = ()
 
     @property

@@ -12,7 +12,14 @@ from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import WRONG_CLUSTER
-from ....module_utils.expectations.results import EXPECTED, EntryPaths, EntryProblem, NodePaths, as_json
+from ....module_utils.expectations.results import (
+    EXPECTED,
+    EntryPaths,
+    EntryProblem,
+    NodePaths,
+    as_json,
+    module_with_objects,
+)
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.felix.ip_pools import read_pools
 from ....module_utils.reconcile.context import OFFER
@@ -20,6 +27,7 @@ from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.outlook_fields import FoundCauses
 from ....module_utils.reconcile.result import CAUSES, edits_in
 from ...common.report.results import OUTLOOK, error_of
+from ...common.runtime.private_names import task_of
 from ...common.variables.settings import KUBE_PROXY, Options
 from ..journal.written import note_addresses
 from ..judge.evidence import MAPPINGS
@@ -27,6 +35,7 @@ from ..judge.floating_ips import places_by_objects
 from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
 from ..records.machines import IDENTITIES
+from .exported_pods import pool_networks_in
 from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult
 from .host_settings import STOP_HEALING, HostSettings
@@ -78,7 +87,7 @@ class NodeModules:
             effects=None if is_check or has_saves else self._effects_request(settings.modules))
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
-        record.effect_warnings = plain(fields["effect_warnings"])
+        record.effect_warnings, record.built_in = plain(fields["effect_warnings"]), plain(fields["built_in"])
         if fields.get("machine") and not (has_saves or settings.is_removal):
             IDENTITIES.add(self.host, str(fields["machine"]))
         record.work = [step for step, known in results.items()
@@ -132,6 +141,7 @@ class NodeModules:
 
     def _outlook_request(self, sent: _Results) -> dict[str, Any]:
         return {"compares_all": self.settings.has_gate, "expectations": self.expectation_request(sent),
+                "built_in": self._built_in_request(sent) if self._tries else None,
                 "effects": self._effects_request(sent), "is_pinned": bool(self.settings.window.plan_name)}
 
     def _effects_request(self, modules: Iterable[str]) -> dict[str, Any] | None:
@@ -144,7 +154,17 @@ class NodeModules:
         """Return what the node needs to look up the expectations. ``sent``: the arguments of each module."""
         if not self.settings.expectations.entries or not sent:
             return None
-        return {**self.export.request(sent), "counts_triable": self.settings.window.tries_connections}
+        return {**self.export.request(sent), "counts_triable": self._tries}
+
+    @property
+    def _tries(self) -> bool:
+        """Whether a write with trials can follow the look."""
+        return self.settings.window.tries_connections and not task_of(self.action).check_mode
+
+    def _built_in_request(self, sent: _Results) -> dict[str, Any]:
+        """Return what the node needs to find its built-in connections. Each run sends it, so it reads no file."""
+        return {"node_names": self.settings.node_names(module_with_objects(sent)),
+                "pools": pool_networks_in(sent.get("calico_masq", {}).get("pools"))}
 
     def guard_status(self) -> dict[str, Any]:
         """Return the result of ``commit_guard`` with ``state: gathered``."""

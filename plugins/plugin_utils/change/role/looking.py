@@ -52,6 +52,7 @@ from ..write.undo import roll_back_run
 from .entry import HostEntry
 from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
+from .play_hosts import with_other_hosts
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
 from .request import RoleRequest
@@ -177,7 +178,8 @@ class HostLook:
         shown = self._shown(modules, installed, done)
         self._check_protections(modules)
         if not self._is_check and (record.work or settings.window.has_current_endpoints):
-            record.settings = settings._replace(reach=entry.reach())
+            record.settings = settings._replace(
+                reach=entry.reach(), expectations=with_other_hosts(self._action, entry.variables, settings))
         self._add_to_review(modules)
         self._enter_look()
         if Display().verbosity > 2:

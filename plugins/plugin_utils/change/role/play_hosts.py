@@ -37,9 +37,15 @@ def host_expectations(action: Any, variables: Variables, settings: HostSettings)
         return HostExpectations(requested)
     play = play_id(task_of(action).get_play())
     of_play = once_per_run(C.DEFAULT_LOCAL_TMP, f"expectations {play}", (), lambda _path: _entries_of_play(variables))
-    expectations = HostExpectations(requested, [entry for entry in of_play if entry not in own])
-    if not (expectations.entries and settings.window.tries_connections):
+    return HostExpectations(requested, [entry for entry in of_play if entry not in own])
+
+
+def with_other_hosts(action: Any, variables: Variables, settings: HostSettings) -> HostExpectations:
+    """Return the expectations of a host with the hosts that can try them, too. That reads the variables of each."""
+    expectations, is_alone = settings.expectations, len(variables.raw.get("ansible_play_hosts_all", ())) < 2
+    if is_alone or not (expectations.entries and settings.window.tries_connections):
         return expectations
+    play = play_id(task_of(action).get_play())
     return expectations._replace(hosts=once_per_run(
         C.DEFAULT_LOCAL_TMP, f"witnesses {play}", (),
         lambda _path: [OtherHost(*plain(host)) for host in _read_hosts(variables, settings.export)]))
