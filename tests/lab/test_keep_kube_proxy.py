@@ -242,7 +242,7 @@ def test_the_audit_warns_only_about_the_follower_that_has_stopped(lab: Lab, foll
         [audited] = follow_blocks(lab, _section("Audit"))
     assert "3 nodes: 3 ok" in audited.stdout
     assert "nodenet-follow does not run, so floating IPs" in audited.flat
-    report = json.loads(lab.exec("ctl", "cat", f"{SITE}/reports/verify.json"))
+    report = json.loads(lab.exec("ctl", "cat", f"{SITE}/.nodenet/verify.json"))
     assert [finding["nodes"] for finding in report["findings"] if finding["code"] == "agent-gone"] == [["node1"]]
 
 
@@ -251,10 +251,12 @@ def test_remove_leaves_the_services(lab: Lab, cni: LabCni, followers: dict[str, 
         _stop_follower(lab, name, followers)
     rules = _proxy_rules(lab)
     with _without_lost_connections(lab):
-        refused, _removed = follow_blocks(lab, _section("Remove"))
+        [removal] = _section("Remove")
+        listed = type_commands(lab, f"{removal.text.strip()} --check").ok()
+        follow_blocks(lab, [removal])
         assert _proxy_rules(lab) == rules
         move_web1(lab, 1)
-    assert "LOSS" in refused.stdout and "default/web1" not in refused.stdout
+    assert "LOSS" in listed.stdout and "default/web1" not in listed.stdout
     assert not _nodes_with_rule(lab, "cali")
     _assert_masquerading(cni)
     assert all(node.run("test", "-e", _STATE).returncode for node in lab.nodes.values())

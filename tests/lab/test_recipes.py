@@ -138,7 +138,7 @@ def test_retire_a_node(site):
     site.type(EXPORT).ok()
     site.review_and_write()
     listing, removal = recipe("Retire a node")
-    follow_blocks(site, [listing])[0].failed("LOSS")
+    assert "LOSS" in follow_blocks(site, [listing])[0].stdout
     site.assert_services_work(3)
     follow_blocks(site, [removal])
     assert not site.rules("node3") and not files_on(site, "node3")

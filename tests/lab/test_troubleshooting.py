@@ -51,7 +51,7 @@ def has_change(site, name):
 
 
 def result(site):
-    return site.type("cat reports/result.md").ok().flat.replace("\\", "")
+    return site.type("cat .nodenet/result.md").ok().flat.replace("\\", "")
 
 
 def guard(site, name):
@@ -139,7 +139,7 @@ def test_the_write_was_rolled_back(site):
     site.type(REVIEW).ok()
     site.type(WRITE).failed()
 
-    text = site.type("cat " + quoted("The write was rolled back", "reports/")).ok().stdout
+    text = site.type("cat " + quoted("The write was rolled back", ".nodenet/")).ok().stdout
     assert re.search(r"rolled back .*node2 .*It works again", text) and re.search(r"changed .*node1", text)
     assert [site.reply(f"pod{number}", OUTSIDE).client for number in (1, 2)] == ["192.0.2.21", node_address(2)]
     next_steps = text.partition("## Next steps")[2].partition("\n## ")[0]

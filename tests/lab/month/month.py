@@ -24,7 +24,7 @@ from support.harness.manual_page import PageBlock, blocks_of
 from support.harness.playbooks import PlaybookRun
 
 _RUN, _AUDIT = "Run every night", "Audit"
-_REPORT = f"{SITE}/reports/verify.json"
+_REPORT = f"{SITE}/.nodenet/verify.json"
 _FAILING = ("error", "broken", "drift")
 
 

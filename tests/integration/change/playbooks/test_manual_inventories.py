@@ -45,7 +45,7 @@ def _content(review):
 
 def _window(page, way, folder):
     review, write, name = WAYS[way]
-    reports = folder / (".nodenet" if page == EXAMPLE else "reports")
+    reports = folder / ".nodenet"
     folder.mkdir()
     _save_files(page, folder)
     with ExitStack() as stack:
