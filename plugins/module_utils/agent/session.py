@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import partial
 
 from ..cluster.input import cluster_objects
+from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import describe
@@ -154,6 +155,8 @@ class _Session:
             cache.write(result, self._context.warnings, self._configuration.kept)
         # The next run must not get these warnings from the cache.
         self._context.warnings += about_families
+        if self._older_objects:
+            self._context.warnings.append(older_warning(self._older_objects))
         if options.check_mode:
             result = self._of_check(self._with_review(result))
         elif not self._context.may_write:

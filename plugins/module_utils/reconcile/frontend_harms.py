@@ -72,14 +72,18 @@ def _taken_from_hosts(change: RulesChange) -> Iterator[NodeHarm]:
     outside = subtract(service_addresses(after), union([cluster_ips(after), before.local]))
     for destination in AffectedDestinations(before, after, sys.maxsize).find() if outside else ():
         address, protocol, port = only(destination.addresses), only(destination.protocol), only(destination.port)
-        if address is None or protocol is None or port is None or not contains(outside, address):
+        if address is None or protocol is None or port is None:
             continue
         services = [claim.service for claim in claims(before.family, protocol, port, address) if claim.is_external]
-        if not services or has_own_rule(before, destination.packets):
-            continue
         frontend = before.address_text(address), port
-        if any(flow.answered and flow.protocol == protocol and flow.destination == flow.reply_source == frontend
-               for flow in list_flows(before.family, ip_address(frontend[0]).packed)):
+        is_new = services and contains(outside, address) and not has_own_rule(before, destination.packets)
+        if is_new and _is_answered(before.family, protocol, frontend):
             taken = f"{join_port(*frontend)}/{describe_protocol(destination.protocol)}"
             yield NodeHarm(EXTERNAL_IP, services[0], f"its external IP takes {taken} from another host, which answers "
                            "connections there", taken)
+
+
+def _is_answered(family: str, protocol: int, frontend: tuple[str, int]) -> bool:
+    """Return whether a tracked connection to an address and port has replies from there."""
+    return any(flow.answered and flow.protocol == protocol and flow.destination == flow.reply_source == frontend
+               for flow in list_flows(family, ip_address(frontend[0]).packed))

@@ -53,8 +53,8 @@ class RuleRequest(NamedTuple):
             name_endpoints(result["traffic"], source.pod_names)
         if harm := self._older_objects(result):
             result[HARMS] = [*result.get(HARMS, ()), list(harm)]
-            if not has_verdict:
-                result[WARNINGS] = [*(result.get(WARNINGS) or ()), harm.reason]
+            others = [warning for warning in result.get(WARNINGS) or () if warning != harm.reason]
+            result[WARNINGS] = others if has_verdict else [*others, harm.reason]
         for change in result.get("option_changes") or ():
             if change["name"] in options.variables:
                 change["variable"] = options.variables[change["name"]]
