@@ -186,7 +186,7 @@ def foreign_translation() -> str:
     links = {*os.listdir("/proc/sys/net/ipv4/conf")} - {"all", "default", "lo"}
     needs = ["--to-destination 127."]
     if not any(read_sysctl(f"net/ipv4/conf/{link}/route_localnet") == "1" for link in links):
-        needs += ["-s 127.", "--src-type LOCAL -j MASQUERADE"]
+        needs.append("-s 127.")
     for name, table in read_node_rules(node, IPV4).iptables.items():
         for chain, rules in table.chains.items() if name.startswith("nat") else ():
             if not chain.startswith("KUBE-") and any(
