@@ -16,7 +16,7 @@ from ..kube_proxy.detect.past_runs import PastRun, past_runs
 from ..netfilter.errors import ToolError
 from ..netfilter.kernel.process import find_tool, run_tool
 from ..option_table import OptionTable, option
-from ..reconcile.iptables.route_localnet import LoopbackRules
+from ..reconcile.iptables.route_localnet import LoopbackRules, claim_if_open
 from ..reconcile.origin import Origin
 from ..reconcile.owner import SERVICE_MODULE
 from ..state_dir import DEFAULT_PATH, StateDir, read_text
@@ -135,6 +135,8 @@ def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
                         END_STATE: changes.result(with_diff)[END_STATE]}
         if options.stage == ALONE:
             _localnet(options, planned, changes, warn)
+        elif not options.check_mode:
+            claim_if_open()
         _warn_about_ipv6(options, warn)
         has_loaded = options.br_netfilter and _load_br_netfilter(options.modules_file, changes)
         _set_sysctls(accept_ra, _enabled_sysctls(options), options.sysctl_file, changes, warn,

@@ -135,7 +135,7 @@ def _stays_on(request: LocalnetRequest, rules: LoopbackRules, warn: Callable[[st
     The removal of an earlier release has left no trace but the value. So a node without the DROP is closed whoever has
     opened it, unless something shows that another program needs that.
     """
-    if rules.has_drop and not route_localnet.is_ours(request.sysctl_file):
+    if rules.has_drop and not route_localnet.is_ours(request.sysctl_file) and LoopbackRules.of_node().has_drop:
         return True
     user = route_localnet.other_user(request.sysctl_file)
     if user and not rules.has_drop:

@@ -151,6 +151,13 @@ def record(wanted: bool) -> None:
     write_runtime_file(_RECORD, {"is_wanted": True} if wanted else {})
 
 
+def claim_if_open() -> None:
+    """Count a value without the DROP as the collection's, before a run writes a DROP that would hide it."""
+    with suppress(NetfilterError):
+        if is_on() and not read_runtime_file(_RECORD) and not LoopbackRules.of_node().has_drop:
+            write_runtime_file(_RECORD, {"is_wanted": False})
+
+
 def record_for_rollback(wanted: bool) -> tuple[str, str]:
     """Return path and text of the record with which :func:`settle` restores this wish."""
     return runtime_path(_RECORD), json.dumps(RUNTIME_RECORD.stamp({"is_wanted": wanted}))

@@ -5,13 +5,17 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import _prepare_node
 from support.drivers.audits import audit_live
+from support.fakes.cluster_api import cluster_api
 from support.fakes.programs import running
 from support.fakes.shims import Shims
+from support.harness.follower import follower, write_options
 from support.harness.node import node
-from support.samples.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 LOCALNET = "net.ipv4.conf.all.route_localnet"
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
@@ -96,6 +100,23 @@ def test_it_returns_after_a_boot_only_with_the_rules(serving):
         serving.on(rebooted).ok("restore")
         assert value(rebooted) == "1"
         assert "block incoming localnet connections" in rebooted.save("ipv4")
+
+
+@pytest.mark.slow
+def test_the_follower_sets_it_after_a_boot_and_keeps_it_through_a_flush(agent, tmp_path):
+    objects, path = [kubernetes_node("node1"), service(), endpoint_slice("10.244.1.5")], tmp_path / "cluster.json"
+    path.write_text(json.dumps({"kind": "List", "items": objects}))
+    assert agent.node.module(cluster=str(path), remote_src=True, node_name="node1", localhost_nodeports=True,
+                             **agent.options)["changed"]
+    prepare(agent)
+    with node() as rebooted, cluster_api(rebooted, tmp_path / "pki") as api:
+        rebooted.exec("sysctl", "-qw", f"{LOCALNET}=0")
+        api.replace(objects)
+        write_options(agent.on(rebooted), tmp_path / "pki", sync_period=2)
+        with follower(agent.on(rebooted)) as program:
+            for _flush in range(2):
+                program.wait(lambda: "block incoming localnet" in rebooted.save("ipv4") and value(rebooted) == "1")
+                rebooted.iptables("-F")
 
 
 def test_healing_switches_it_off_while_it_cannot_restore_the_drop(serving, tmp_path):
