@@ -119,6 +119,9 @@ argument_specs:
             O(kube_nat_layout=1.24) and O(kube_nat_layout=1.25) they always do.
           - It has no effect in nftables mode. There, only a running kube-proxy
             can serve node ports on loopback addresses.
+          - These connections also need the sysctl C(route_localnet). The role C(metal.nodenet.prerequisites)
+            sets it if this option is set or detected. The module switches it off
+            before it removes the rule that makes it safe.
           - Detected by default, otherwise V(true).
         type: bool
       kube_nat_masquerade_all:
