@@ -57,9 +57,8 @@ class ActionModule(Step):
 
             return {**read_input(self, self.variables, source), "changed": False}
         if of_saves:
-            # A support bundle may lack objects. It must not become the state that the next apply is compared with.
-            snapshot = {**snapshot, "dest": f"{snapshot['dest']}-of-saves", "allow_empty": True,
-                        "max_service_loss_percent": 100}
+            # A support bundle may lack objects. Its snapshots must not displace those of plans.
+            snapshot = {**snapshot, "dest": f"{snapshot['dest']}-of-saves", "allow_empty": True}
         if source:
             warn_if_replaced(self.variables, source)
             result = save_snapshot(self, self.variables, {**source, **snapshot})

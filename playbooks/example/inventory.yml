@@ -9,10 +9,8 @@ nodes:
     #   -A -o yaml >cluster.yml
     # The role node and all playbooks read this file.
     node_cluster: cluster.yml
-    # Refuse an export that is empty, has lost many Services, or has networks that overlap.
+    # Refuse an export that has no Services.
     nodenet_allow_empty: false
-    nodenet_max_service_loss_percent: 20
-    nodenet_overlaps: fail
     # To read the cluster from its API instead, replace node_cluster by:
     # nodenet_cluster_api:
     #   kubeconfig: ~/.kube/config

@@ -33,6 +33,7 @@ from ..plugin_utils.common.arguments import documented_arguments, validated_argu
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.export_versions import note_versions
 from ..plugin_utils.common.cluster.file import no_garbage_collection
+from ..plugin_utils.common.cluster.listed_services import note_listing
 from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
 from ..plugin_utils.common.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
 from ..plugin_utils.common.cluster.reduce import compress, reduce_objects
@@ -80,9 +81,6 @@ class ActionModule(ActionBase):
             raise AnsibleActionFail(str(error)) from None
 
     def _create_snapshot(self, options: dict[str, Any]) -> dict[str, Any]:
-        max_loss = options["max_service_loss_percent"]
-        if not 0 <= max_loss <= 100:
-            raise ClusterFileError(f"max_service_loss_percent: {max_loss} is not a number from 0 to 100")
         folder = SnapshotFolder(options["dest"])
         listings: dict[str, Listing] = {}
         source, items = self._read(options, listings)
@@ -100,9 +98,8 @@ class ActionModule(ActionBase):
             return {"changed": False, "source": source, "services": len(services), "calico": calico,
                     **self.preview.store(items, read, options, pods)}
         unselected, items = items, selected
-        overlaps = _check_overlaps(items, options, guards)
-        lost = guards.lost_services(folder, services, max_loss)
-        for message in (*(overlaps if options["overlaps"] == "warn" else ()), *guards.notes):
+        overlaps = find_overlaps(read_ranges(items))
+        for message in (*overlaps, *guards.notes):
             display.warning(message)
         audit = self._audit_input(options, listings)
         if audit and calico:
@@ -114,14 +111,14 @@ class ActionModule(ActionBase):
         snapshot = folder.write(data, pods)
         with file_errors("dest"):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
-        if not self._task.check_mode and not options["audit"]:
-            folder.accept(services, snapshot.sha256)
+        if {"Service", "EndpointSlice"} <= listings.keys():
+            note_listing(snapshot.sha256, unselected, selected)
         changes = audit.record_changes(snapshot) if audit else ""
         workloads = audit.store_workloads(unselected, items) if audit else ""
         return {"changed": snapshot.is_new, "source": source, "path": snapshot.path, "sha256": snapshot.sha256,
                 "counts": dict(Counter(item["kind"] for item in reduced)), "services": len(services),
-                "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico,
-                "changes": changes, "notes": guards.notes, "workloads": workloads}
+                "overlaps": overlaps, "calico": calico, "changes": changes, "notes": guards.notes,
+                "workloads": workloads}
 
     def _pod_directory(self, options: dict[str, Any], source: str, items: list[Any],
                        listings: dict[str, Listing]) -> tuple[PodDirectory, list[Any]]:
@@ -203,16 +200,6 @@ def _check_kinds(source: str, items: list[Any], services: list[str], guards: Gua
     elif not services:
         guards.refuse("select: no Service is left", "This snapshot would remove all services from the nodes. If you "
                                                     "want that, set allow_empty: true")
-
-
-def _check_overlaps(items: list[Any], options: dict[str, Any], guards: Guards) -> list[str]:
-    """Return the networks that overlap, unless the options refuse or ignore them."""
-    overlaps = []
-    if options["overlaps"] != "ignore":
-        overlaps = find_overlaps(read_ranges(items, options["service_cidrs"], options["node_networks"]))
-    if overlaps and options["overlaps"] == "fail":
-        guards.refuse("; ".join(overlaps), "To continue anyway, set overlaps to warn or ignore")
-    return overlaps
 
 
 def _services(items: list[Any]) -> list[str]:

@@ -16,8 +16,8 @@ description:
     O(metal.nodenet.kube_nat_chains#module:cluster) of the other modules. The file contains only the fields that the
     modules read. It also records the kinds that were read but have no objects, so that the modules do not confuse them
     with kinds that were not read.
-  - The module fails before any node is changed if the input is incomplete or empty, if many services have disappeared
-    since the last snapshot, or if networks of the cluster overlap.
+  - The module fails before any node is changed if the input is incomplete or empty. It warns if networks of the
+    cluster overlap.
   - It runs on the controller and does not connect to hosts. Use C(run_once), or a play for C(localhost), so that all
     hosts use the same snapshot, and a failure stops the play for all of them.
 extends_documentation_fragment:
@@ -212,8 +212,8 @@ options:
     default: false
   audit:
     description:
-      - The snapshot is only for tasks that change nothing. Empty input, lost services and overlaps are then listed in
-        RV(notes) instead of failing the task. Later snapshots are not compared with this one.
+      - The snapshot is only for tasks that change nothing. Empty input is then listed in RV(notes) instead of
+        failing the task.
     type: bool
     default: false
   allow_empty:
@@ -222,37 +222,11 @@ options:
         failed read.
     type: bool
     default: false
-  max_service_loss_percent:
-    description:
-      - Maximum percentage of the services in the last snapshot that can be missing now. There is no limit for the first
-        snapshot in O(dest).
-    type: int
-    default: 20
-  service_cidrs:
-    description:
-      - CIDRs of cluster IPs, to detect overlaps. Needed if the cluster has no ServiceCIDR objects.
-    type: list
-    elements: str
-    default: []
-  node_networks:
-    description:
-      - Networks of the nodes, to detect overlaps.
-    type: list
-    elements: str
-    default: []
-  overlaps:
-    description:
-      - What to do if IP pools, service CIDRs, pod CIDRs and the addresses or networks of nodes overlap. Pod CIDRs
-        inside IP pools are allowed.
-    type: str
-    choices: [fail, warn, ignore]
-    default: fail
 attributes:
   check_mode:
     support: full
     details:
-      - The snapshot is written in check mode too, because later tasks need it. It is on the controller. The next run
-        still compares its services with those of the last snapshot without check mode.
+      - The snapshot is written in check mode too, because later tasks need it. It is on the controller.
   diff_mode:
     support: none
   platform:
@@ -270,7 +244,6 @@ EXAMPLES = r"""
   metal.nodenet.cluster_snapshot:
     file: files/cluster.json
     dest: "{{ inventory_dir }}/snapshots"
-    service_cidrs: [10.96.0.0/12]
   run_once: true
   register: snapshot
 
@@ -326,11 +299,6 @@ services:
   returned: success
   type: int
   sample: 97
-lost_services:
-  description: Number of services that are missing since the last snapshot, and the names of up to 10 of them.
-  returned: success
-  type: dict
-  sample: {count: 1, names: [shop/cart]}
 calico:
   description:
     - Whether the cluster has Calico. It has if the input contains a ClusterInformation, a FelixConfiguration or an

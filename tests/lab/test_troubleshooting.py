@@ -22,7 +22,6 @@ from lab.readme_site import AGENT, EXPORT, FOLLOW, REVIEW, UNDO, WRITE
 from support.harness.manual_page import blocks_of
 from support.harness.waiting import wait_until
 from support.packets.traffic import Reply
-from support.samples.builders import service
 
 VERIFY, PLAN = (UNDO.replace("rollback", name) for name in ("verify", "plan"))
 #: The inventory's expectation is from pods, which this server then sees with the addresses of their nodes.
@@ -344,20 +343,13 @@ def test_the_messages_about_the_export(site):
     assert site.reply("pod2", "10.96.0.81", 80).server == "server1"
 
 
-def test_the_messages_of_the_playbook_plan(site):
-    site.set(nodenet_cluster_api={}, node_refuse=[])
-    site.api.put(*(service(f"more{number}", clusterIP=f"10.96.1.{number}") for number in (1, 2, 3)))
-    site.type(PLAN).ok()
-    site.kubectl("delete", "services", "more1", "more2", "more3")
-    assert_message(site.type(PLAN), "… services are missing")
-    site.type(f"{PLAN} {quoted('Messages', '-e nodenet_max')}").ok()
-
-    pool = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "pods"},
-            "spec": {"cidr": "10.100.0.0/16"}}
-    site.ctl.write(f"{SITE}/pool.json", json.dumps(pool))
-    site.set(nodenet_cluster_file="cluster.json,pool.json", nodenet_service_cidrs=["10.96.0.0/12"])
-    assert_message(site.type(PLAN), "pool …")
-    site.type(f"{PLAN} {quoted('Messages', '-e nodenet_overlaps')}").ok()
+def test_the_message_about_a_missing_service(site):
+    site.set_up()
+    site.kubectl("delete", "service", "web1")
+    site.type(EXPORT).ok()
+    refused = site.type(REVIEW)
+    assert_message(refused, "The input lacks …")
+    site.accept(refused)
 
 
 def test_the_messages_about_root_and_other_programs(site):

@@ -101,7 +101,7 @@ FILES = {
     "guard/trials.json": formats.OWN_TRIALS, "guard/left.json": formats.LEFT_RULES,
     "result.json": formats.WRITE_RESULT, "runs/*": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
-    "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
+    "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
     "cache/versions.json": formats.CLUSTER_STAMPS, "versions-*": formats.SNAPSHOT_VERSIONS,
     "pods-*": formats.POD_DIRECTORY}

@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.modules import calico_masq, float
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.enforce import EnforcedPlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import read_plan, snapshot_path
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
 from support.harness.agent import Agent
 from support.harness.commits import PREVIOUS_RELEASE, cached_collections, run_release
 from support.harness.node import node
@@ -211,11 +210,6 @@ def test_a_plan_opens_but_pins_no_run(release):
         EnforcedPlan(path, current_endpoints=False)
 
 
-@pytest.mark.sampled(every=4)
-def test_the_services_of_the_last_snapshot_are_known(old):
-    assert SnapshotFolder(str(old.fleet.folder / ".nodenet/snapshots")).last_services() == {"default/web0"}
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "planned_input"), [("e3e5924", False), (PREVIOUS_RELEASE, True)], indirect=["old"])
 def test_a_run_with_an_old_plan_stops_until_it_is_reviewed_again(old, planned_input):
@@ -296,7 +290,7 @@ def test_files_of_a_newer_release_on_a_node_are_left_alone(old, name):
 @pytest.mark.parametrize("old", ["947f4d8"], indirect=True)
 @pytest.mark.parametrize(("name", "key", "playbook"), [
     (".nodenet/plan.json", "plan_format", "apply"), (".nodenet/plan.json", "plan_format", "plan"),
-    (".nodenet/snapshots/last.json", "version", "plan"), (".nodenet/snapshots/pods.json", "version", "plan"),
+    (".nodenet/snapshots/pods.json", "version", "plan"),
     ("cluster-3.json", "nodenet_format", "plan")])
 def test_files_of_a_newer_release_on_the_controller_are_left_alone(old, name, key, playbook):
     old.edit(name, **{key: 99})

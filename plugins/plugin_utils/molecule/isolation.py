@@ -50,7 +50,7 @@ _REPLACED: dict[str, Any] = {
     "nodenet_cluster_api": None, "nodenet_cluster_objects": None, "kube_nat_cluster": "{{ node_cluster }}",
     "calico_nat_cluster": "{{ node_cluster }}", "kube_nat_remote_src": False, "calico_nat_remote_src": False,
     "nodenet_hosts": _GROUP, "nodenet_serial": "100%", "nodenet_plan": False, "nodenet_current_endpoints": False,
-    "nodenet_probes": [], "nodenet_probe_tasks": False, "nodenet_max_service_loss_percent": 100,
+    "nodenet_probes": [], "nodenet_probe_tasks": False,
     "nodenet_commit_confirm": False, "nodenet_strict": False, "node_probe_expectations": False}
 #: Only the review has the user's values for these.
 _OF_VERDICT = (*REFUSING, "nodenet_accept", "node_accept")

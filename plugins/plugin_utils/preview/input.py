@@ -100,7 +100,7 @@ class PreviewInput:
         before, after = (select(without_markers(side), options["select"]) for side in (proposal.before, proposal.after))
         objects = narrowed(_reduced_difference(before, after))
         notes = [*proposal.notes, *([_RESTART] if "ConfigMap" in objects.changed_kinds else ()),
-                 *_new_overlaps(before, after, options)]
+                 *_new_overlaps(before, after)]
         facts = PreviewFacts(_manifests_of(proposal), proposal.placeholders, proposal.not_evaluated, notes,
                              sorted(objects.changed_kinds), has_calico(items), pod_names([*before, *after]),
                              proposal.remarks, CalicoChanges(proposal.before, proposal.after).empty_pools(),
@@ -129,9 +129,6 @@ def _manifests_of(proposal: Proposal) -> list[dict[str, Any]]:
              "action": change.action.value, "services": list(change.services)} for change in proposal.changes]
 
 
-def _new_overlaps(before: list[Any], after: list[Any], options: Mapping[str, Any]) -> list[str]:
-    if options["overlaps"] == "ignore":
-        return []
-    old, new = (find_overlaps(read_ranges(items, options["service_cidrs"], options["node_networks"]))
-                for items in (before, after))
+def _new_overlaps(before: list[Any], after: list[Any]) -> list[str]:
+    old, new = (find_overlaps(read_ranges(items)) for items in (before, after))
     return [text for text in new if text not in old]

@@ -36,7 +36,7 @@ def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), m
         paths[name] = [str(folder / f"{name}.yml")] if documents else []
     reader = PreviewInput(ManifestSources(paths["head"], paths["deleted"], "", paths["base"]))
     reader.read_manifests(None)
-    snapshot = reader.store(items, kinds_read(items), {"select": {}, "overlaps": "ignore"})
+    snapshot = reader.store(items, kinds_read(items), {"select": {}})
     facts = read_facts(reader.folder)
     files = [base64.b64encode(Path(reader.folder, name).read_bytes()).decode() for name in OBJECT_FILES]
     for host, addresses in NODES.items():

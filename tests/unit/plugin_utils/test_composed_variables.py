@@ -111,8 +111,7 @@ def test_which_near_misses_stop_a_run(values, is_refused):
 @pytest.mark.parametrize(("name", "value", "current", "protects"), [
     ("nodenet_strict", True, None, True), ("nodenet_strict", "no", None, False), ("nodenet_strict", "yes", True, False),
     ("nodenet_strict", "{{ is_production }}", False, True), ("nodenet_commit_confirm", True, None, False),
-    ("nodenet_commit_confirm", True, False, True), ("nodenet_max_service_loss_percent", 0, None, True),
-    ("nodenet_max_service_loss_percent", 50, None, False), ("nodenet_probes", [], None, False),
-    ("nodenet_overlaps", "warn", None, False), ("kube_nat_masquerade_all", True, None, False)])
+    ("nodenet_commit_confirm", True, False, True), ("nodenet_probes", [], None, False),
+    ("kube_nat_masquerade_all", True, None, False)])
 def test_which_values_would_protect_a_window(name, value, current, protects):
     assert would_protect(name, value, current) == protects

@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selec
 def test_a_missing_netaddr_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "netaddr", None)
     with pytest.raises(ClusterFileError, match="netaddr is missing on the controller.* pip install netaddr"):
-        list(read_ranges([], ["10.96.0.0/12"], []))
+        list(read_ranges([{"kind": "IPPool", "spec": {"cidr": "10.244.0.0/16"}}]))
 
 
 def test_a_missing_jmespath_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:

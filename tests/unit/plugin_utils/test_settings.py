@@ -156,8 +156,6 @@ def test_a_message_of_a_task_names_only_a_variable_that_the_task_has_named(modul
 
 
 def test_a_variable_overrides_what_a_playbook_accepts_of_a_snapshot():
-    snapshot = snapshot_options({"file": ["/c"], "allow_empty": True, "max_service_loss_percent": 100},
-                                variables({"nodenet_allow_empty": False}))
-    assert [snapshot.values[name] for name in ("allow_empty", "max_service_loss_percent")] == [False, 100]
+    snapshot = snapshot_options({"file": ["/c"], "allow_empty": True}, variables({"nodenet_allow_empty": False}))
+    assert snapshot.values["allow_empty"] is False
     assert snapshot.name_variables("file: /c was not found") == "nodenet_cluster_file: /c was not found"
-    assert snapshot.name_variables("increase max_service_loss_percent") == "increase nodenet_max_service_loss_percent"

@@ -14,8 +14,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unk
 )
 from support.samples.user_repository import write_files
 
-NAME = "nodenat_service_cidrs"
-USE = "{{ nodenat_service_cidrs | first }}"
+NAME = "nodenat_probe_tasks"
+USE = "{{ nodenat_probe_tasks | first }}"
 TASKS = [{"debug": {"msg": USE}}]
 LISTED = {"roles": ["own"]}
 OWN = {"roles/own/tasks/main.yml": TASKS}

@@ -31,9 +31,8 @@ from ..pin.window import Window
 from .ipv6 import objects_have_ipv6
 
 _SOURCES = (*SOURCE_VARIABLES.values(), "nodenet_inventory_cluster")
-#: With any of these, the files of ``node_cluster`` get a snapshot like the other sources.
-_CHECKS = ("nodenet_allow_empty", "nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs",
-           "nodenet_node_networks")
+#: With this variable, the files of ``node_cluster`` get a snapshot like the other sources.
+_CHECK = "nodenet_allow_empty"
 
 
 class ClusterFacts(NamedTuple):
@@ -56,7 +55,7 @@ class ClusterFacts(NamedTuple):
             kinds, overlaps = [item.get("kind") for item in items], []
             # The modules report an invalid network that they use.
             with suppress(ClusterFileError):
-                overlaps = find_overlaps(read_ranges(items, (), ()))
+                overlaps = find_overlaps(read_ranges(items))
             has_ipv6 = objects_have_ipv6(items) or (False if "Node" in kinds else None)
             return cls(kinds.count("Service"), "Node" in kinds, has_calico(items), overlaps, has_ipv6)
 
@@ -81,7 +80,7 @@ def read_snapshot(action: Any, variables: Variables, window: Window | None, fold
         if window.plan.has_snapshot:
             return {"path": window.plan.snapshot, "source": window.plan.snapshot}
         Display().warning("nodenet_planned_input is ignored, because the hosts of the plan did not share one cluster")
-    given = {name: variables.raw[name] for name in (*_SOURCES, *_CHECKS) if variables.raw.get(name) is not None}
+    given = {name: variables.raw[name] for name in (*_SOURCES, _CHECK) if variables.raw.get(name) is not None}
     if not given:
         return {}
 
@@ -94,7 +93,7 @@ def read_snapshot(action: Any, variables: Variables, window: Window | None, fold
             show(printable(f"{snapshot['services']} services, sha256 {snapshot['sha256']}: {snapshot['path']}"))
         return dict(snapshot)
 
-    has_checks = not given.keys().isdisjoint({*_CHECKS, "nodenet_select"})
+    has_checks = not given.keys().isdisjoint({_CHECK, "nodenet_select"})
     snapshot = once_per_run(C.DEFAULT_LOCAL_TMP, f"snapshot {occasion} {given!r}", (), read)
     if "error" in snapshot:
         raise AnsibleActionFail(snapshot["error"])

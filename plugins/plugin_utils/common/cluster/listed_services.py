@@ -6,16 +6,26 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
+from ....module_utils.cluster.kept_fields import SERVICE_LABEL
+from ....module_utils.cluster.lenient import namespace_of, value_at
 from ..host_notes import HostNotes
 
 _DESELECTED = HostNotes("listed-services")
 
 
-def note_listing(sha256: str, deselected: Iterable[str]) -> None:
-    """Note such a snapshot. ``deselected``: the Services of which ``select`` has left out an object."""
-    _DESELECTED.add(sha256, json.dumps(sorted(deselected)))
+def note_listing(sha256: str, listed: Sequence[Any], selected: Sequence[Any]) -> None:
+    """Note such a snapshot, with the Services of which ``select`` has left out an object."""
+    kept = set(map(id, selected))
+    _DESELECTED.add(sha256, json.dumps(sorted({_service_of(item) for item in listed if id(item) not in kept
+                                               and item["kind"] in ("Service", "EndpointSlice")})))
+
+
+def _service_of(item: Mapping[str, Any]) -> str:
+    path = ("name",) if item["kind"] == "Service" else ("labels", SERVICE_LABEL)
+    return f"{namespace_of(item)}/{value_at(item, 'metadata', *path)}"
 
 
 def unlisted_services(sha256: str, missing: Iterable[str]) -> list[str]:

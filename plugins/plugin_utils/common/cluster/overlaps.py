@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.file import ClusterFileError
@@ -15,7 +15,7 @@ from ..libraries import controller_package
 
 POOL, SERVICE_CIDR, POD_CIDR, NODE_NETWORK = "pool", "service CIDR", "pod CIDR", "node network"
 
-#: Purposes whose networks must not overlap. Pod CIDRs are inside pools, and nodes inside node networks.
+#: Purposes whose networks must not overlap. Pod CIDRs are inside pools.
 _CONFLICTS = frozenset(frozenset(pair) for pair in (
     (POOL, POOL), (POOL, SERVICE_CIDR), (SERVICE_CIDR, SERVICE_CIDR), (POD_CIDR, SERVICE_CIDR),
     (NODE_NETWORK, POOL), (NODE_NETWORK, SERVICE_CIDR), (NODE_NETWORK, POD_CIDR)))
@@ -26,14 +26,12 @@ class Range(NamedTuple):
     """A network and its purpose."""
 
     purpose: str
-    #: The object or option that defines the network.
+    #: The object that defines the network.
     source: str
     version: int
     first: int
     last: int
     text: str
-    #: True for a pool that has only addresses of load balancers.
-    is_for_load_balancers: bool = False
 
 
 def find_overlaps(ranges: Iterable[Range]) -> list[str]:
@@ -59,18 +57,12 @@ def find_overlaps(ranges: Iterable[Range]) -> list[str]:
     return messages
 
 
-def read_ranges(items: Iterable[Any], service_cidrs: Sequence[str], node_networks: Sequence[str]) -> Iterator[Range]:
-    """Yield the networks in objects and options. Raises ``ClusterFileError`` for invalid ones."""
-    for index, text in enumerate(service_cidrs):
-        yield _range(SERVICE_CIDR, f"service_cidrs[{index}]", text)
-    for index, text in enumerate(node_networks):
-        yield _range(NODE_NETWORK, f"node_networks[{index}]", text)
+def read_ranges(items: Iterable[Any]) -> Iterator[Range]:
+    """Yield the networks in objects. Raises ``ClusterFileError`` for invalid ones."""
     for item in items:
         kind = item.get("kind") if isinstance(item, dict) else None
         if kind == "IPPool":
-            spec = mapping_in(item, "spec")
-            pool = _range(POOL, f"IPPool {_name(item)}", spec.get("cidr"))
-            yield pool._replace(is_for_load_balancers=spec.get("allowedUses") == ["LoadBalancer"])
+            yield _range(POOL, f"IPPool {_name(item)}", mapping_in(item, "spec").get("cidr"))
         elif kind == "ServiceCIDR":
             for text in _strings(mapping_in(item, "spec").get("cidrs")):
                 yield _range(SERVICE_CIDR, f"ServiceCIDR {_name(item)}", text)
@@ -103,10 +95,7 @@ def _range(purpose: str, source: str, text: object) -> Range:
 
 def _is_allowed(outer: Range, inner: Range) -> bool:
     """Return whether two networks may overlap despite their purposes."""
-    if outer.purpose == inner.purpose == SERVICE_CIDR:
-        # An option and an object define the same network.
-        return (outer.first, outer.last) == (inner.first, inner.last)
-    return outer.purpose == NODE_NETWORK and inner.is_for_load_balancers
+    return outer.purpose == inner.purpose == SERVICE_CIDR and (outer.first, outer.last) == (inner.first, inner.last)
 
 
 def _message(outer: Range, inner: Range) -> str:

@@ -9,12 +9,10 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from ansible import context
-from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.errors import AnsibleActionFail
 from ansible.utils.display import Display
 
 from ..runtime.inner_action import load_action
-from ..runtime.private_names import task_of
 from ..variables.blank_variables import blanks_in_cluster
 from ..variables.entry_lists import parts_of
 from ..variables.host_variables import variables_by_host
@@ -23,8 +21,6 @@ from ..variables.settings import OF_NODE_CLUSTER, Variables, snapshot_options
 from .cluster_source import cluster_source
 from .node_cluster import shared_files
 
-#: For ``node_cluster``, only those checks are made that the user sets.
-_LENIENT = {"allow_empty": True, "max_service_loss_percent": 100, "overlaps": "warn"}
 _MAPPINGS = "calico_nat_floating_ip_mappings"
 
 
@@ -35,14 +31,10 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     ``names``: the variables of those options that do not come from the usual one. ``preview``: the attribute of that
     name of the action plugin.
     """
-    if not _manages_services(variables):
-        arguments = {"max_service_loss_percent": 100, **arguments}
     options = snapshot_options(arguments, variables)
     options.variables.update(names or {})
     inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
     inner.preview, start = preview, time.time()
-    # The next snapshot is compared with that of a plan, too.
-    task_of(inner).check_mode = bool(context.CLIARGS.get("check"))
     inner.has_mappings = arguments.get("api") is not None and any(
         of_host.raw.get(name) for _host, of_host in variables_by_host(variables)
         for name in (_MAPPINGS, *parts_of(_MAPPINGS, of_host.raw)))
@@ -56,16 +48,6 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     return {**snapshot, "read_at": start} if arguments.get("api") is not None else snapshot
 
 
-def _manages_services(variables: Variables) -> bool:
-    """Return whether some host may get rules for Services. The tasks of a host report an invalid switch."""
-    try:
-        # To compute the variables of all hosts is slow.
-        return variables.is_on("node_kube_nat", True) or any(
-            of_host.is_on("node_kube_nat", True) for _host, of_host in variables_by_host(variables))
-    except (AnsibleError, ValueError):
-        return True
-
-
 def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],
                       preview: object = None) -> dict[str, Any]:
     """Return the snapshot of ``node_cluster``; an empty result if each host has its own input."""
@@ -76,6 +58,6 @@ def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str,
                               "nodenet_cluster_file, or the same node_cluster for all hosts")
         return {}
     source = cluster_source({"file": paths, "select": given_value("nodenet_select", variables.read("nodenet_select"))})
-    snapshot = save_snapshot(action, variables, {**source, **_LENIENT, **arguments}, {"file": "node_cluster"},
-                             preview)
+    snapshot = save_snapshot(action, variables, {**source, "allow_empty": True, **arguments},
+                             {"file": "node_cluster"}, preview)
     return snapshot if preview else {**snapshot, OF_NODE_CLUSTER: paths}

@@ -1,31 +1,23 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The directory with snapshots of a cluster on the controller. It also has the services of the last snapshot."""
+"""The directory with snapshots of a cluster on the controller."""
 
 from __future__ import annotations
 
 import hashlib
-import json
 import os
-from collections.abc import Collection
 from contextlib import suppress
 from typing import NamedTuple
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
-from ....module_utils.messages import one_line
-from ....module_utils.stored.format import NewerFormatError, StateError
-from ....module_utils.stored.formats import LAST_SERVICES
 from ..files import file_errors, make_report_folder, sha256_in_name, sha256_of, write_private
 from .export_versions import save_versions, versions_path
 from .saved_pods import index_path, save_pod_directory
 
 #: Number of snapshots that are kept.
 _KEPT = 5
-_LAST = "last.json"
-#: Number of names in a message.
-_SHOWN = 10
 
 
 class Snapshot(NamedTuple):
@@ -52,29 +44,6 @@ class SnapshotFolder:
         if status.st_mode & 0o022 or status.st_uid not in (0, os.geteuid()):
             raise ClusterFileError(f"dest: other users can write to {self.path} (mode {status.st_mode & 0o7777:04o}, "
                                    f"owner {status.st_uid}). Change its mode and owner, or use a new directory")
-
-    def last_services(self) -> set[str]:
-        """Return the services of the last accepted snapshot; an empty set if there is none."""
-        path = os.path.join(self.path, _LAST)
-        try:
-            with open(path, encoding="utf-8") as file:
-                names = LAST_SERVICES.read(json.load(file), path)["services"]
-            if not isinstance(names, list) or not all(isinstance(name, str) for name in names):
-                raise ValueError("services is not a list of names")
-        except FileNotFoundError:
-            return set()
-        except NewerFormatError as error:
-            raise ClusterFileError(str(error)) from None
-        except (OSError, ValueError, KeyError, TypeError, StateError) as error:
-            raise ClusterFileError(f"{path} cannot be read: {error}. It has the services of the last snapshot. Remove "
-                                   "it to skip the check for lost services once") from None
-        return set(names)
-
-    def accept(self, services: Collection[str], sha256: str) -> None:
-        """Save the services that the next snapshot is compared with."""
-        content = LAST_SERVICES.stamp({"services": sorted(services), "sha256": sha256})
-        with file_errors("dest"):
-            write_private(os.path.join(self.path, _LAST), json.dumps(content).encode())
 
     def write(self, data: bytes, pods: PodDirectory) -> Snapshot:
         """Write a snapshot, unless the same one exists, and remove old ones."""
@@ -114,20 +83,3 @@ class Guards:
         if not self._audit:
             raise ClusterFileError(f"{problem}. {advice}")
         self.notes.append(f"{problem}. A write would refuse this input")
-
-    def lost_services(self, folder: SnapshotFolder, current: Collection[str], max_percent: int) -> list[str]:
-        """Return the services that are missing since the last accepted snapshot, sorted. Refuse too many."""
-        try:
-            last = folder.last_services()
-        except ClusterFileError as error:
-            if not self._audit:
-                raise
-            self.notes.append(str(error))
-            return []
-        lost = sorted(last.difference(current))
-        if len(lost) * 100 > max_percent * len(last):
-            names = ", ".join(map(one_line, lost[:_SHOWN]))
-            more = f", … ({len(lost) - _SHOWN} more)" if len(lost) > _SHOWN else ""
-            self.refuse(f"{len(lost)} of {len(last)} services are missing since the last snapshot: {names}{more}",
-                        f"If this is expected, increase max_service_loss_percent ({max_percent})")
-        return lost

@@ -54,8 +54,8 @@ NODE_UNREACHABLE = Code("unreachable", ERROR, "Ansible cannot connect",
 NO_RESULT = Code("no-result", ERROR, "no task or slice has a result for the node",
                  "Audit this node. If it belongs to a slice, check why that job has no result")
 SUSPICIOUS_INPUT = Code(
-    "suspicious-input", NOTE, "a write would refuse this input: it is empty, has lost many Services, or has "
-    "networks that overlap", "Check the source of the cluster before you review or write")
+    "suspicious-input", NOTE, "a write would refuse this input, because it has no Services or no EndpointSlices",
+    "Check the source of the cluster before you review or write")
 
 
 def results_folder(path: str) -> Path:

@@ -29,10 +29,6 @@ def would_protect(name: str, value: Any, current: Any) -> bool:
     current = VARIABLES[name].default if current is None else current
     if VARIABLES[name].type == "bool":
         return _is_on(value) and not _is_on(current)
-    if name == "nodenet_max_service_loss_percent":
-        return bool(value < current if isinstance(value, int) and isinstance(current, int) else value != current)
-    if name == "nodenet_overlaps" and value in ("warn", "ignore"):
-        return False
     return bool(value) and value != current
 
 

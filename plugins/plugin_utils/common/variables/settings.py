@@ -61,9 +61,7 @@ _REMOVED = dict.fromkeys(("calico_nat_masq_dataplane", "calico_nat_floating_ip_d
 SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
 #: The variables for its other options.
-_SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty",
-                       "max_service_loss_percent": "nodenet_max_service_loss_percent", "overlaps": "nodenet_overlaps",
-                       "service_cidrs": "nodenet_service_cidrs", "node_networks": "nodenet_node_networks"}
+_SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty"}
 
 
 def as_switch(name: str, value: Any) -> bool:

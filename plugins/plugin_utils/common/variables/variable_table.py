@@ -9,7 +9,6 @@ the tables of ``docs/playbooks.md`` follow from this table.
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum, auto
@@ -88,7 +87,6 @@ _EXPLAIN_OPTIONS = documented_arguments(_explain_step.DOCUMENTATION)
 _AUDIT_OPTIONS = documented_arguments(node_audit.DOCUMENTATION)
 _REPORT_OPTIONS = documented_arguments(plan_report.DOCUMENTATION)
 
-_NETWORK = TextForm("a network", lambda text: ipaddress.ip_network(text.strip(), strict=False))
 _BATCH_SIZE = TextForm("a number or a percentage", re.compile(r"\s*-?\d+%?\s*").fullmatch)
 _IMAGE = TextForm("the name of an image", re.compile(r"\S+").fullmatch)
 _NAMESPACE = TextForm("the name of a namespace", re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?").fullmatch)
@@ -101,7 +99,6 @@ _GIVES_OBJECTS = "the plan pins the objects, whatever their source is"
 _CHECKS_OBJECTS = "it only checks the objects, which the plan pins"
 _SELECTS_HOSTS = "apply refuses each host that is not in the plan"
 _ACCEPTS_SHOWN = "it accepts only the losses that the plan has shown"
-_NETWORKS = "networks that must not overlap with each other or with IP pools"
 
 #: In the order of the manual.
 VARIABLES: dict[str, PlaybookVariable] = {
@@ -130,18 +127,6 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "plan": "accept a cluster without services, or one from which default/kubernetes or all Services of "
                 "kube-system have vanished. If true, it also sets kube_nat_allow_empty"},
         _SNAPSHOT_OPTIONS["allow_empty"]["default"], harmless=_CHECKS_OBJECTS),
-    "nodenet_max_service_loss_percent": PlaybookVariable("int", _READ_CLUSTER, {
-        "plan": "fail if more than this percentage of the services has disappeared since the last run"},
-        _SNAPSHOT_OPTIONS["max_service_loss_percent"]["default"], protects=True, harmless=_CHECKS_OBJECTS,
-        limits=(0, 100)),
-    "nodenet_service_cidrs": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
-                                              harmless=_CHECKS_OBJECTS, form=_NETWORK),
-    "nodenet_node_networks": PlaybookVariable("list", _READ_CLUSTER, {"plan": _NETWORKS}, protects=True,
-                                              harmless=_CHECKS_OBJECTS, form=_NETWORK),
-    "nodenet_overlaps": PlaybookVariable("str", _READ_CLUSTER, {
-        "plan": "what to do if they overlap"},
-        _SNAPSHOT_OPTIONS["overlaps"]["default"], protects=True, harmless=_CHECKS_OBJECTS,
-        choices=_SNAPSHOT_OPTIONS["overlaps"]["choices"]),
 
     # The change window.
     "nodenet_strict": _setting("bool", "apply", {

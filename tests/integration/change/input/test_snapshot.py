@@ -56,7 +56,7 @@ def result(folder: Path) -> dict[str, Any]:
 def test_a_snapshot_is_not_reduced_again(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(listed(*services(3), endpoint_slice("10.244.1.5"), POOL,
                                               {"kind": "Secret", "metadata": {"name": "x"}, "data": "hidden"}))
-    done = run(tmp_path, nodes, "--check", overlaps="warn")
+    done = run(tmp_path, nodes, "--check")
     assert changed(done)["node-2"] == 1
     assert "nodenet: reducing" not in done.stdout
     assert done.stdout.count("was sent") == 2
@@ -65,11 +65,11 @@ def test_a_snapshot_is_not_reduced_again(nodes: dict[str, Node], tmp_path: Path)
     assert path.name == f"cluster-{found['sha256']}.json.gz"
     assert (path.stat().st_mode & 0o777, path.parent.stat().st_mode & 0o777) == (0o600, 0o700)
     assert found["counts"] == {"Service": 3, "EndpointSlice": 1, "IPPool": 1}
-    assert (found["services"], found["lost_services"]) == (3, {"count": 0, "names": []})
+    assert found["services"] == 3
     assert "hidden" not in gzip.decompress(path.read_bytes()).decode()
     assert found["source"] == str(tmp_path / "cluster")
     assert found["calico"] is True
-    assert set(found) <= {"changed", "source", "path", "sha256", "counts", "services", "lost_services", "overlaps",
+    assert set(found) <= {"changed", "source", "path", "sha256", "counts", "services", "overlaps",
                           "calico", "changes", "notes", "workloads", "failed", "warnings", "exception",
                           "deprecations"}
 

@@ -93,7 +93,7 @@ def test_objects_in_a_variable_can_have_timestamps_and_unsafe_text(tmp_path: Pat
 @pytest.mark.slow
 def test_a_playbook_reads_node_cluster(tmp_path: Path) -> None:
     (tmp_path / "cluster.json").write_text(json.dumps(cluster(["10.244.1.5"])))
-    hosts = {"all": {**NO_NODE["all"], "vars": {"node_cluster": "cluster.json", "nodenet_overlaps": "warn"}}}
+    hosts = {"all": {**NO_NODE["all"], "vars": {"node_cluster": "cluster.json", "nodenet_allow_empty": False}}}
     run(OLDEST, tmp_path, "ansible-playbook", "-i", write(tmp_path / "hosts.yml", hosts), "metal.nodenet.plan").failed(
         "1 services, sha256", "There is no network namespace")
 

@@ -125,17 +125,6 @@ def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(flee
 
 
 @pytest.mark.play
-def test_a_loss_of_many_services_stops_the_run_before_it_connects_to_a_node(fleet: Fleet) -> None:
-    fleet.write("cluster.json", cluster(["10.244.1.5"], services=10, nodes=HOSTS))
-    fleet.playbook("plan").ok()
-    fleet.write("cluster.json", cluster(["10.244.1.5"], services=5, nodes=HOSTS))
-    cached = sorted(fleet.folder.glob("state/*/cache/*"))
-    fleet.playbook("plan").failed("max_service_loss_percent")
-    assert sorted(fleet.folder.glob("state/*/cache/*")) == cached
-    fleet.playbook("plan", nodenet_max_service_loss_percent=50).ok()
-
-
-@pytest.mark.play
 def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
     objects: dict[str, Any] = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("cluster.json", objects)

@@ -71,9 +71,7 @@ def test_a_changed_variable_stops_the_run_with_its_name(window, variables, messa
 def test_harmless_variables_and_more_protection_are_accepted(window):
     harmless = {"nodenet_hosts": "nodes", "nodenet_slice": True, "nodenet_cluster_file": None,
                 "nodenet_cluster_objects": cluster(["10.244.1.5"])["items"], "nodenet_allow_empty": True,
-                "nodenet_max_service_loss_percent": 100, "nodenet_service_cidrs": ["10.96.0.0/12"],
-                "nodenet_node_networks": ["192.0.2.0/24"], "nodenet_overlaps": "ignore", "nodenet_node_timeout": 100,
-                "nodenet_dir": "other"}
+                "nodenet_node_timeout": 100, "nodenet_dir": "other"}
     safer = {"nodenet_serial": 1, "nodenet_commit_confirm_timeout": 60, "nodenet_refuse": ["losses", "dropped"],
              "nodenet_probes": [{"name": "more", "command": ["echo"]}, PROBE]}
     assert window.playbook("apply", "--check", **PLAN, **harmless, **safer).ok().changed("node2")

@@ -234,10 +234,10 @@ def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind)
 
 @pytest.mark.slow
 def test_a_variable_of_an_own_role_is_accepted_while_the_playbook_uses_it(window):
-    set_window(window, ["node2"], nodenat_service_cidrs=["10.96.0.0/12"])
+    set_window(window, ["node2"], nodenat_probe_tasks="own.yml")
     (window.fleet.folder / "roles/nodenat/tasks").mkdir(parents=True)
-    window.fleet.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_service_cidrs }}"}}])
+    window.fleet.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_probe_tasks }}"}}])
     run = site(window.fleet, "--check", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
     assert "is not a variable" not in run.ok().flat
     run = site(window.fleet, "--check")
-    run.failed("nodenat_service_cidrs is not a variable")
+    run.failed("nodenat_probe_tasks is not a variable")

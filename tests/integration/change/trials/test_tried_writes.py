@@ -174,7 +174,7 @@ def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way
         site.set([{"name": "far", "from": "pods", "to": target(FAR[4], 5432)},
                   {"from": "outside", "to": target(floating, 8080)}],
                  {"node2": {"calico_nat_floating_ip_mappings": [{"external": floating, "internal": pods(2)[0]}]}})
-        run = site.run(way, "--limit", "node1,node2", nodenet_accept="expect:far").ok()
+        run = site.run(way, "--limit", "node1,node2", nodenet_accept="expect:far", node_refuse=[]).ok()
         assert "its break is accepted" in run.flat and "works on node2, but still needs its route" in run.flat
         assert not working(site.hosts, connections)
 

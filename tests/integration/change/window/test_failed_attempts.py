@@ -25,7 +25,7 @@ def fleet(tmp_path):
     with node() as first, node() as second:
         fleet = Fleet(tmp_path, {"node1": first, "node2": second}, nodenet_cluster_file="cluster.json",
                       node_name="{{ inventory_hostname }}", node_prerequisites=False, node_persistence=False,
-                      node_families=["ipv4"], nodenet_serial=["100%"], nodenet_max_service_loss_percent=100)
+                      node_families=["ipv4"], nodenet_serial=["100%"])
         fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
         fleet.playbook("apply").ok()
         fleet.write("cluster.json", cluster(["10.244.1.5"]))

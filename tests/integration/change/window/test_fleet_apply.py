@@ -261,8 +261,7 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
 
     for at, one in enumerate(fleet.nodes.values()):
         one.module(cluster=[str(fleet.write("old.json", cluster([f"10.244.9.{at}"])))], remote_src=True)
-    variables = {**PLAN, "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True, "node_persistence": False,
-                 "nodenet_max_service_loss_percent": 50}
+    variables = {**PLAN, "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True, "node_persistence": False}
     planned = fleet.playbook("plan", **variables).ok()
     assert "kube_nat_masquerade_all: false → true" in planned.flat
     assert "endpoints: default/web0:http moved on node[1-2]" in planned.flat

@@ -266,7 +266,7 @@ def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
     fleet.write("cluster.json", shop(fleet.nodes, grafana={"externalTrafficPolicy": "Local"}, api={"target": 9090}))
     fleet.nodes["node2"].iptables("-t", "nat", "-I", "KUBE-SERVICES", "-d", "10.96.0.99", "-p", "tcp", "--dport", "80",
                                   "-j", "DNAT", "--to-destination", "10.244.2.99:8080")
-    output = fleet.role("node", "--check", nodenet_dir="reports").ok().stdout
+    output = fleet.role("node", "--check", nodenet_dir="reports").failed("Losses are refused").stdout
     summary = output.partition("Summarise the changes]")[2].partition("\n\n")[2].partition("\nReport: ")[0]
     print(summary)
     assert [entry["title"] for entry in fleet.read("reports/review.json")["entries"]] == [

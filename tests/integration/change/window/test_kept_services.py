@@ -23,7 +23,6 @@ KEPT: dict[str, Any] = {"node_kube_nat": False, "node_calico_nat": True, "calico
 def test_a_pin_and_the_next_run_pass_over_other_objects(tmp_path: Path, way: str) -> None:
     with ExitStack() as stack:
         site = Site(stack, tmp_path, way)
-        # Only with a source of their own, the playbooks check for lost Services by default.
         site.set(**KEPT, **({"nodenet_cluster_file": "cluster.json"} if way == "apply" else {}))
         stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
         assert "stored Services: forgotten" in site.review().ok().flat

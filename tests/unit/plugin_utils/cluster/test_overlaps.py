@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.overl
     read_ranges,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import title
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
 
 
 def pool(name: str, cidr: Any) -> dict[str, Any]:
@@ -35,43 +34,35 @@ def services(*cidrs: str) -> dict[str, Any]:
     return {"kind": "ServiceCIDR", "metadata": {"name": "kubernetes"}, "spec": {"cidrs": list(cidrs)}}
 
 
-def found(*items: dict[str, Any], service_cidrs: tuple[str, ...] = (),
-          node_networks: tuple[str, ...] = ()) -> list[str]:
-    return find_overlaps(read_ranges(items, service_cidrs, node_networks))
+def found(*items: dict[str, Any]) -> list[str]:
+    return find_overlaps(read_ranges(items))
 
 
 def test_separate_networks_do_not_overlap() -> None:
     assert found(pool("a", "10.244.0.0/16"), pool("b", "10.245.0.0/16"), pool("six", "fd00:10:244::/48"),
                  host("n1", "192.0.2.1", "10.244.1.0/24", "fd00:10:244:1::/64"), host("n2", "192.0.2.2"),
-                 services("10.96.0.0/12", "fd00:10:96::/112"), service_cidrs=("10.96.0.0/12",),
-                 node_networks=("192.0.2.0/24",)) == []
+                 services("10.96.0.0/12", "fd00:10:96::/112")) == []
 
 
-@pytest.mark.parametrize(("items", "options", "expected"), [
-    pytest.param([pool("a", "10.0.0.0/8"), pool("b", "10.244.0.0/16")], {},
+@pytest.mark.parametrize(("items", "expected"), [
+    pytest.param([pool("a", "10.0.0.0/8"), pool("b", "10.244.0.0/16")],
                  "pool 10.244.0.0/16 (IPPool b) is inside pool 10.0.0.0/8 (IPPool a)", id="pools"),
-    pytest.param([pool("a", "10.244.0.0/16"), pool("b", "10.244.7.7/16")], {},
+    pytest.param([pool("a", "10.244.0.0/16"), pool("b", "10.244.7.7/16")],
                  "pool 10.244.0.0/16 (IPPool b) is the same as pool 10.244.0.0/16 (IPPool a)", id="equal pools"),
-    pytest.param([pool("a", "10.96.0.0/16"), services("10.96.0.0/12")], {},
+    pytest.param([pool("a", "10.96.0.0/16"), services("10.96.0.0/12")],
                  "pool 10.96.0.0/16 (IPPool a) is inside service CIDR 10.96.0.0/12 (ServiceCIDR kubernetes)",
                  id="pool and services"),
-    pytest.param([services("10.96.0.0/12")], {"service_cidrs": ("10.97.0.0/16",)},
-                 "service CIDR 10.97.0.0/16 (service_cidrs[0]) is inside service CIDR 10.96.0.0/12 "
+    pytest.param([services("10.96.0.0/12", "10.97.0.0/16")],
+                 "service CIDR 10.97.0.0/16 (ServiceCIDR kubernetes) is inside service CIDR 10.96.0.0/12 "
                  "(ServiceCIDR kubernetes)", id="service CIDRs"),
-    pytest.param([pool("a", "10.0.0.0/8"), host("n1", "10.1.2.3")], {},
+    pytest.param([pool("a", "10.0.0.0/8"), host("n1", "10.1.2.3")],
                  "node network 10.1.2.3/32 (Node n1) is inside pool 10.0.0.0/8 (IPPool a)", id="a node in a pool"),
-    pytest.param([pool("a", "fd00::/16")], {"node_networks": ("fd00:1::/64",)},
-                 "node network fd00:1::/64 (node_networks[0]) is inside pool fd00::/16 (IPPool a)",
-                 id="node networks in a pool"),
-    pytest.param([pool("a", "10.1.0.0/16")], {"node_networks": ("10.0.0.0/8",)},
-                 "pool 10.1.0.0/16 (IPPool a) is inside node network 10.0.0.0/8 (node_networks[0])",
-                 id="a pool in the network of the nodes"),
-    pytest.param([host("n1", "192.0.2.1", "10.96.1.0/24")], {"service_cidrs": ("10.96.0.0/12",)},
-                 "pod CIDR 10.96.1.0/24 (Node n1) is inside service CIDR 10.96.0.0/12 (service_cidrs[0])",
+    pytest.param([host("n1", "192.0.2.1", "10.96.1.0/24"), services("10.96.0.0/12")],
+                 "pod CIDR 10.96.1.0/24 (Node n1) is inside service CIDR 10.96.0.0/12 (ServiceCIDR kubernetes)",
                  id="pods in services"),
 ])
-def test_overlaps_are_reported(items: list[dict[str, Any]], options: dict[str, Any], expected: str) -> None:
-    assert found(*items, **options) == [expected]
+def test_overlaps_are_reported(items: list[dict[str, Any]], expected: str) -> None:
+    assert found(*items) == [expected]
 
 
 def test_ipv4_and_ipv6_do_not_overlap() -> None:
@@ -81,8 +72,6 @@ def test_ipv4_and_ipv6_do_not_overlap() -> None:
 def test_invalid_networks_are_reported() -> None:
     with pytest.raises(ClusterFileError, match=r"IPPool a: 'ten' is not a network"):
         found(pool("a", "ten"))
-    with pytest.raises(ClusterFileError, match=r"service_cidrs\[0\]: '10.0.0.0/40'"):
-        found(service_cidrs=("10.0.0.0/40",))
 
 
 def test_one_pass_finds_the_same_as_comparing_all_pairs() -> None:
@@ -97,25 +86,20 @@ def test_one_pass_finds_the_same_as_comparing_all_pairs() -> None:
 @pytest.mark.slow
 def test_messages_about_ten_thousand_nodes_are_limited() -> None:
     nodes = [host(f"n{number}", f"192.{number >> 16}.{number >> 8 & 255}.{number & 255}") for number in range(10000)]
-    assert found(*nodes, node_networks=("192.0.0.0/8",)) == []
+    assert found(*nodes) == []
     assert len(found(*nodes, pool("all", "192.0.0.0/8"))) == 21
     assert len(found(*(pool(f"p{number}", "10.0.0.0/8") for number in range(10000)))) == 21
 
 
-def test_control_characters_in_names_are_escaped(tmp_path) -> None:
+def test_control_characters_in_names_are_escaped() -> None:
     evil = "a\x1b[2J\nb"
     [text] = found(pool(evil, "10.96.0.0/16"), services("10.96.0.0/12"))
     assert text.isprintable()
-    folder = SnapshotFolder(str(tmp_path / "snapshots"))
-    folder.accept([f"default/{evil}"], "")
-    with pytest.raises(ClusterFileError) as error:
-        Guards(audit=False).lost_services(folder, [], 0)
-    assert str(error.value).isprintable()
     assert title({"kind": "Service", "metadata": {"name": evil}}).isprintable()
 
 
-def test_a_pool_for_load_balancers_may_be_in_the_network_of_the_nodes_but_not_contain_one() -> None:
+def test_a_pool_for_load_balancers_must_not_contain_a_node() -> None:
     balancers = pool("balancers", "192.0.2.128/26")
     balancers["spec"]["allowedUses"] = ["LoadBalancer"]
-    assert not found(balancers, node_networks=("192.0.2.0/24",))
+    assert not found(balancers, host("n1", "192.0.2.11"))
     assert found(balancers, host("n1", "192.0.2.130"))

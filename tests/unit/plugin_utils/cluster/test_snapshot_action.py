@@ -75,34 +75,6 @@ def test_invalid_input_is_refused_and_leaves_no_file(dest, kind):
     assert not list(dest.iterdir())
 
 
-def test_many_lost_services_are_refused_each_time(dest):
-    assert snapshot(dest, exported(10))["changed"]
-    for _time in range(2):
-        with refuses("5 of 10 services are missing since the last snapshot: default/web-5, default/web-6, "
-                     "default/web-7, default/web-8, default/web-9. If this is expected, increase "
-                     "max_service_loss_percent (20)"):
-            snapshot(dest, exported(5))
-    assert len(list(dest.glob("cluster-*"))) == 1
-    accepted = snapshot(dest, exported(5), max_service_loss_percent=50)
-    assert (accepted["changed"], accepted["lost_services"]["count"]) == (True, 5)
-    later = snapshot(dest, exported(4))
-    assert (later["changed"], later["lost_services"]) == (True, {"count": 1, "names": ["default/web-4"]})
-
-
-def test_check_mode_does_not_accept_the_services(dest):
-    snapshot(dest, exported(10))
-    for _time in range(2):
-        result = snapshot(dest, exported(8), check=True)
-        assert result["lost_services"]["count"] == 2
-        assert os.path.exists(result["path"])
-
-
-def test_an_invalid_file_with_the_last_services_is_reported(dest):
-    (dest / "last.json").write_text('{"services": [')
-    with refuses("last.json cannot be read"):
-        snapshot(dest, exported(1))
-
-
 @pytest.mark.parametrize("mode", [0o777, 0o770], ids=oct)
 def test_a_directory_that_others_can_write_to_is_refused(dest, mode):
     dest.chmod(mode)
@@ -134,17 +106,14 @@ def test_old_snapshots_are_removed(dest):
     assert set(dest.glob("cluster-*")) == {*old[3:], newest}
 
 
-def test_overlaps_fail_by_default(dest, monkeypatch):
+def test_overlaps_are_warnings(dest, monkeypatch):
     warnings = []
     monkeypatch.setattr(Display(), "warning", warnings.append)
-    content, cidrs = exported(1, POOL), ["10.96.0.0/12"]
-    text = "pool 10.96.0.0/16 (IPPool pods) is inside service CIDR 10.96.0.0/12 (service_cidrs[0])"
-    with refuses(text):
-        snapshot(dest, content, service_cidrs=cidrs)
-    warned = snapshot(dest, content, service_cidrs=cidrs, overlaps="warn")
+    ranges = {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "kubernetes"},
+              "spec": {"cidrs": ["10.96.0.0/12"]}}
+    text = "pool 10.96.0.0/16 (IPPool pods) is inside service CIDR 10.96.0.0/12 (ServiceCIDR kubernetes)"
+    warned = snapshot(dest, exported(1, POOL, ranges))
     assert (warned["changed"], warned["overlaps"], warnings.count(text)) == (True, [text], 1)
-    ignored = snapshot(dest, content, service_cidrs=cidrs, overlaps="ignore")
-    assert (ignored["changed"], ignored["overlaps"], warnings.count(text)) == (False, [], 1)
 
 
 def test_exactly_one_source_is_required(dest):
