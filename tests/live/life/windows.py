@@ -119,7 +119,7 @@ class Windows:
         change = Change(old, new, _losses(old, new),
                         {host for host in old if model.nodes[host].shares_objects or model.nodes[host].keeps_objects},
                         (self._controller.folder / "cluster.json").read_text(),
-                        # docs/expectations.md: a plan pins node_probe_expectations.
+                        # docs/expectations.md: a plan pins the entries of node_expect.
                         {host: (model.pinned_state(host, may_move), way == "guarded") for host in old}, two_plays)
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
 

@@ -17,7 +17,6 @@ nodes:
       - {cidr: 10.244.0.0/16, masquerade: true}
       - {cidr: 10.245.0.0/16, masquerade: false}
     calico_nat_service_loop_block_cidrs: []
-    node_probe_expectations: true
     nodenet_dir: reports
 
     # A real node needs none of the following. These are network namespaces, which share the files of this machine.
