@@ -21,6 +21,7 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.messages import printable
 from ...common.cluster.selection import IGNORED_BY_FOLLOW
 from ...common.files import once_per_run
+from ...common.node.membership import NO_NODE
 from ...common.report.groups import ModuleResult
 from ...common.report.results import UNREACHABLE
 from ...common.runtime.private_names import hide_source, play_id, task_of
@@ -30,7 +31,8 @@ from ...common.selection.host_pattern import count_beyond_limit
 from ...common.step import INPUT_ERRORS
 from ...common.variables.settings import KUBE_PROXY, Variables
 from ..journal.entries import JournalStep, all_entries, enter
-from ..journal.records import Looked
+from ..journal.outcomes import SKIPPED, Outcome
+from ..journal.records import Done, Looked
 from ..journal.result import REMOVE, ROLE, written_modules
 from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import HostRecord
@@ -142,6 +144,8 @@ class HostLook:
         self._begin()
         record = self.record
         settings = record.settings = self._entry.settings()
+        if entry.is_left_out:
+            return self._leave_out(settings)
         if not settings.steps:
             self._enter_look()
             record.save()
@@ -185,6 +189,17 @@ class HostLook:
         if Display().verbosity > 2:
             shown = {**shown, "invocation": {"module_args": modules.sent}}
         return modules.steps.with_ansible_fields(shown)
+
+    def _leave_out(self, settings: HostSettings) -> dict[str, Any]:
+        """Skip a host that is no Node. Raises ``HostRefusedError`` if a pinned plan has its rules."""
+        if (plan := settings.window.plan) and plan.has_host(self._host):
+            raise HostRefusedError(f"this host is in the plan, but is now {NO_NODE}")
+        self._enter_look()
+        self.record.save()
+        if self.record.command:
+            enter(Done(Outcome(SKIPPED, NO_NODE)), self._host)
+        has_report = self._entry.has_rules and self._entry.modules if self._is_check else self.record.command
+        return shown_as_skipped() if has_report else {"warnings": [printable(f"{self._host}: {NO_NODE}")]}
 
     def _read_node(self, modules: NodeModules) -> tuple[dict[str, Any], dict[str, Any]]:
         """Fill the record. Return the results of the package manager's check and of ``_clear_the_way``."""
