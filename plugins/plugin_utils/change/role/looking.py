@@ -144,7 +144,7 @@ class HostLook:
         self._begin()
         record = self.record
         settings = record.settings = self._entry.settings()
-        if entry.is_left_out:
+        if self._entry.is_left_out:
             return self._leave_out(settings)
         if not settings.steps:
             self._enter_look()
