@@ -39,7 +39,6 @@ class ClusterFacts(NamedTuple):
     """What the controller needs to know about the objects of a cluster."""
 
     services: int = 0
-    has_nodes: bool = False
     has_calico: bool = False
     #: A message for each pair of networks that must not overlap.
     overlaps: Sequence[str] = ()
@@ -57,7 +56,7 @@ class ClusterFacts(NamedTuple):
             with suppress(ClusterFileError):
                 overlaps = find_overlaps(read_ranges(items))
             has_ipv6 = objects_have_ipv6(items) or (False if "Node" in kinds else None)
-            return cls(kinds.count("Service"), "Node" in kinds, has_calico(items), overlaps, has_ipv6)
+            return cls(kinds.count("Service"), has_calico(items), overlaps, has_ipv6)
 
         path = file.path if file else ""
         return once_per_run(C.DEFAULT_LOCAL_TMP, "facts", [path], read) if path else cls()

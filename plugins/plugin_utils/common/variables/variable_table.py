@@ -130,8 +130,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
 
     # The change window.
     "nodenet_strict": _setting("bool", "apply", {
-        "apply": "demand a plan, a probe and a guard; refuse hosts that are not Nodes, losses that the plan did not "
-                 "show, and any misspelled variable"}, default=False, pin=Pin.ON),
+        "apply": "demand a plan, a probe and a guard; refuse losses that the plan did not show, and any "
+                 "misspelled variable"}, default=False, pin=Pin.ON),
     "nodenet_plan": _setting("path", "apply", {
         "apply": "path of a plan.json, or of the review.json of a role, or the statistic nodenet_review_plan. If "
                  "anything that it pins has changed, the run fails before it changes a node. Without it, the run "
@@ -284,8 +284,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
         ("node_guard", "str"), ("kube_nat_guard", "str"), ("calico_nat_guard", "str"), ("node_expect_plans", "dict"),
         ("kube_nat_expect_plan", "str"), ("calico_nat_expect_plans", "dict"))},
     "node_name": PlaybookVariable("str", "verify", {
-        "verify": "the name of a host in the cluster. If no Node has that name, the host's name or address in the "
-                  "inventory selects the Node"}, computed_default="its host name in lower case", per_host=True,
+        "verify": "the name of a host in the cluster. If no Node has that name, its name in the inventory or an "
+                  "address selects the Node"}, computed_default="its host name in lower case", per_host=True,
         may_be_empty=True),
     "node_calico_nat": PlaybookVariable("bool", "verify", {
         "verify": "whether to compare Calico's rules. By default, they are compared if the cluster has Calico"},
