@@ -102,13 +102,16 @@ def batches_result(review: str, hosts: Sequence[str]) -> dict[str, Any]:
             "write": _write_tasks(waiting), "has_moves": bool(ReviewStore.read().verdict_notes.moves)}
 
 
+def _may_try(record: HostRecord, settings: HostSettings) -> bool:
+    """Return whether a waiting host needs the tasks for trials. Only a look that finds changes knows that."""
+    gets_changes_later = record.missing or (settings.window.has_current_endpoints and not record.changes_traffic)
+    return can_try(record, settings) or bool(gets_changes_later and settings.window.tries_connections)
+
+
 def _write_tasks(hosts: _Hosts) -> str:
     """Return the name of the shortest file of tasks that has the checks of all hosts."""
-    for record, settings in hosts.values():
-        # A second look can find built-in connections that the first has not.
-        looks_again = record.missing or settings.window.has_current_endpoints
-        if can_try(record, settings) or (looks_again and settings.window.tries_connections):
-            return "checked_write"
+    if any(_may_try(record, settings) for record, settings in hosts.values()):
+        return "checked_write"
     has_probes = any(settings.window.probes or settings.window.probe_tasks for _record, settings in hosts.values())
     return "probed_write" if has_probes else "write"
 
@@ -157,7 +160,7 @@ def begin_turn(modules: NodeModules, read_again: Callable[[HostSettings, str], H
     ``read_again``: returns the settings with the objects of this moment, which hosts with the same text share.
     """
     record, settings = modules.record, modules.settings
-    name = _enter_batch(modules)
+    name, may_try = _enter_batch(modules), _may_try(record, settings)
     try:
         if settings.window.has_current_endpoints and settings.clusters:
             record.settings = read_again(settings, name)
@@ -166,6 +169,9 @@ def begin_turn(modules: NodeModules, read_again: Callable[[HostSettings, str], H
         # With new commands, the modules can read rules that the look could not.
         if installed.get("changed") or modules.settings.checksums != settings.checksums:
             judge_again(modules)
+        if not may_try:
+            # The batch may lack the tasks for connections that only the second look has found.
+            record.built_in = ""
         record.save()
         return modules.steps.with_ansible_fields({**installed, **begin_write(modules)})
     except HostRefusedError as error:
