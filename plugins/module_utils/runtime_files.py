@@ -129,15 +129,15 @@ def _path_to_read(name: str) -> str:
     return path if os.path.exists(path) else node_path(path)
 
 
-def machine_identity(state_dir: str) -> str:
-    """Return a text that two hosts share only if they are one machine with one state directory; empty if unknown."""
+def machine_identity() -> str:
+    """Return a text that two hosts share only if they are one network namespace of one machine; empty if unknown."""
     try:
         with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
             boot = file.read().strip()
     except OSError:
         return ""
     # Clones of a running virtual machine have the same boot id.
-    return " ".join([boot, socket.gethostname(), runtime_path("namespace"), state_dir])
+    return " ".join([boot, socket.gethostname(), runtime_path("namespace")])
 
 
 def runtime_path(name: str) -> str:

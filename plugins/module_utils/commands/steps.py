@@ -70,7 +70,7 @@ def main() -> None:
     effect_warnings = run.effect_warnings(steps, effects["sysctls"]) if effects and not outlook else []
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
               kube_proxy_mode=run.proxy_mode, remembering=remembering, differing=run.differing, outlook=outlook,
-              other_guard=_other_guard(steps), effect_warnings=effect_warnings, machine=_machine(steps),
+              other_guard=_other_guard(steps), effect_warnings=effect_warnings, machine=machine_identity(),
               built_in=run.built_in_trials(steps, request["built_in"]) if request and request.get("built_in") else "")
 
 
@@ -90,12 +90,6 @@ def _update_stored(steps: Sequence[_Step]) -> list[str]:
                 options["remember"] = True
                 remembering.append(step["name"])
     return remembering
-
-
-def _machine(steps: Sequence[_Step]) -> str:
-    """Return the result of ``machine_identity``; empty if no step has rules."""
-    folders = [step["options"].get("state_dir") or DEFAULT_PATH for step in steps if step["module"] in MODULE_ORDER]
-    return machine_identity(folders[0]) if folders else ""
 
 
 def _other_guard(steps: Sequence[_Step]) -> _Result:

@@ -16,6 +16,7 @@ from ansible.errors import AnsibleError
 
 from ...common.node.membership import WITHOUT_NODE
 from ...common.runtime.task_result import shown_as_skipped
+from ...common.selection.same_machines import wrong_machines
 from ...common.step import INPUT_ERRORS
 from ..journal.entries import JournalStep, all_entries, current_entries
 from ..journal.permission import untold_refusal, why_not
@@ -124,6 +125,9 @@ def _earlier_verdict(store: ReviewStore, use: ReviewedUse, changes: Mapping[str,
     """Return the verdict of an earlier play, if that has judged the same changes with the same other hosts."""
     reviews = [other for other in store.uses if other.role == use.role and other.passed]
     if len(reviews) != 1 or not reviews[0].notes:
+        return None
+    if wrong_machines(noted_machines(), [use.hosts]):
+        # The earlier review has only warned about these.
         return None
     [review], writing = reviews, {*hosts.remaining, *use.later_hosts}
     if not changes.keys() <= {*review.passed} <= writing.difference(RUN.failed_hosts() or ()):

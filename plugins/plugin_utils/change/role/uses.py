@@ -100,7 +100,8 @@ def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[s
 def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: bool, conflict: str,
             machines: Sequence[Machine], without_node: Collection[str]) -> UseReview:
     hosts, left_out = _hosts_of(uses, unreached, without_node)
-    wrong = wrong_machines(machines, [use.hosts for use, _records in uses])
+    # To check several hosts on one machine does no harm.
+    wrong = wrong_machines(machines, [use.hosts for use, _records in uses if not use.is_check])
     changes = [HostChanges(record.host, error=wrong[record.host]) if record.host in wrong else record
                for record in _changes_of_hosts(hosts, uses, unreached)]
     clusters = {record.cluster for record in changes if record.modules}
@@ -108,13 +109,23 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
     plays = [batches for use, _records in uses for batches in use.serial_batches]
     fleet.warnings.update(_separated_moves(fleet, plays))
     fleet.hosts_without_node = left_out
-    fleet.same_machines = same_machine_warnings(machines, {record.host for record in changes} - wrong.keys())
+    fleet.same_machines = _machine_warnings(machines, uses, {record.host for record in changes} - wrong.keys())
     window = describe_window(uses[-1].use.selection, {record.host: record.protections for record in changes
                                                       if record.protections})
     # The inventory is wrong, so no host may be written.
     needs_all_hosts = not wrong.keys().isdisjoint(fleet.failed) or any(use.needs_all_hosts for use, _records in uses)
     return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict,
                      needs_all_hosts, uses[-1].use.fail_on, window)
+
+
+def _machine_warnings(machines: Sequence[Machine], uses: Sequence[RecordedUse],
+                      reviewed: Collection[str]) -> dict[str, list[str]]:
+    """Return the hosts by warning: what a write would refuse, and what the inventory suggests about the others."""
+    warnings: dict[str, list[str]] = {}
+    for host, error in sorted(wrong_machines(machines, [use.hosts for use, _records in uses]).items()):
+        if host in reviewed:
+            warnings.setdefault(f"a write will be refused: {error}", []).append(host)
+    return {**warnings, **same_machine_warnings(machines, set(reviewed).difference(*warnings.values()))}
 
 
 def _hosts_of(uses: Sequence[RecordedUse], unreached: Sequence[str],

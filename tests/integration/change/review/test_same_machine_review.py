@@ -62,11 +62,10 @@ def test_no_host_is_written_if_one_has_the_address_of_another_node(fleet: Fleet)
     assert fleet.saves() == before
 
 
-@pytest.mark.parametrize("options", [[], ["--check"]], ids=str)
-def test_no_host_is_written_if_two_turn_out_as_one_machine(fleet: Fleet, options: list[str]) -> None:
-    before = fleet.saves()
-    fleet.role("node", "--limit=node1,node2", *options, node_state_dir=str(fleet.state_dir("node1"))).failed(
-        "node[1-2] are the same machine")
+def test_no_host_is_written_if_two_turn_out_as_one_machine(fleet: Fleet) -> None:
+    before, error = fleet.saves(), "node[1-2] are the same machine"
+    assert f"a write will be refused: {error}" in fleet.role("node", "--limit=node1,node2", "--check").ok().flat
+    fleet.role("node", "--limit=node1,node2").failed(error)
     assert fleet.saves() == before
 
 
