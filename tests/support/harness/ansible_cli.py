@@ -198,6 +198,8 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
         code = int(stop.code or 0)
         if reviews := sys.modules.get("ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.summary"):
             reviews.finish_command()
+        if hosts := sys.modules.get("ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.membership"):
+            hosts.fail_without_nodes()
     finally:
         shutil.rmtree(own)
         sys.stdout.flush()

@@ -72,7 +72,7 @@ def note_host(host: str, is_left_out: bool) -> None:
 
 
 @atexit.register
-def _fail_without_nodes() -> None:
+def fail_without_nodes() -> None:
     """No task can decide this, because a later batch or play may have a Node. Tasks run no functions at their exit."""
     if (hosts := WITHOUT_NODE.all()) and "" not in _HAS_NODE:
         exit_with_error(f"No host of this run is a Node of the cluster: {compact_hosts(sorted(hosts))}. Check that the "

@@ -114,6 +114,7 @@ def test_a_host_that_is_no_node_gets_nothing_from_any_role_or_module(fleet: Flee
 
 
 @pytest.mark.play
+@pytest.mark.new_processes
 def test_a_run_without_any_node_fails_unless_the_host_is_named_or_cleaned(fleet: Fleet) -> None:
     configure(fleet, node_persistence=False, prerequisites_sysctl_file=str(fleet.folder / "sysctl.conf"))
     for playbook in ("plan", "apply"):
