@@ -42,8 +42,10 @@ class Window:
         self.plan_name: str = value("nodenet_plan")
         self.batches: list[int | str] = value("nodenet_serial")
         self.tries_connections: bool = value(TRIES)
+        #: Whether a strict window has no other probe than these connections.
+        self.relies_on_trials = self.is_strict and not (self.probes or self.probe_tasks)
         #: Whether a write must stop if its connections cannot be tried.
-        self.demands_trials = self.tries_connections and (TRIES in settings.given or self.is_strict)
+        self.demands_trials = self.tries_connections and (TRIES in settings.given or self.relies_on_trials)
         self.has_planned_input = bool(value("nodenet_planned_input") and self.plan_name)
         if self.has_planned_input and self.has_current_endpoints:
             raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "

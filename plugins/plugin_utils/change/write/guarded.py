@@ -57,7 +57,8 @@ def can_try(record: HostRecord, settings: HostSettings) -> bool:
                                          for name in settings.modules):
         # Like a removal, this is meant to end connections.
         return False
-    return window.tries_connections and bool(record.built_in or settings.expectations.entries or window.is_strict)
+    has_entries = bool(record.built_in or settings.expectations.entries)
+    return window.tries_connections and (has_entries or window.relies_on_trials)
 
 
 def begin_write(modules: NodeModules) -> dict[str, Any]:

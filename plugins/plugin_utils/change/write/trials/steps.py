@@ -70,7 +70,7 @@ def try_before(modules: NodeModules, record: HostChanges, seconds: float) -> str
                      with_new_source=entries_with_new_source(paths))
     sender = SenderTrials(SenderKind.WRITER, str(modules.host), order,
                           request=plain(modules.expectation_request(sent) or {}),
-                          is_only_probe=window.is_strict and not (window.probes or window.probe_tasks),
+                          is_only_probe=window.relies_on_trials,
                           floating_ips=[*outlook.before.get(FLOATING_IPS, ()), *held] if outlook else None)
     sender = run_phase(modules, sender, TrialPhase.BEFORE)
     sender.save()
