@@ -338,8 +338,8 @@ def test_the_messages_about_the_export(site):
     site.type(EXPORT).ok()
     site.set_up()
     assert quoted("Messages", "… objects are older").strip("… ") in site.type(
-        f"cp first.json cluster.json; {REVIEW}").ok().flat
-    site.type(WRITE).ok()
+        f"cp first.json cluster.json; {REVIEW}").failed("older-objects").flat
+    site.type(f"{WRITE} -e nodenet_accept=older-objects").ok()
     assert site.reply("pod2", "10.96.0.81", 80).server == "server1"
 
 

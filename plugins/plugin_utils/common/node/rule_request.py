@@ -52,9 +52,7 @@ class RuleRequest(NamedTuple):
         if source and result.get("traffic"):
             name_endpoints(result["traffic"], source.pod_names)
         if harm := self._older_objects(result):
-            result[HARMS] = [*result.get(HARMS, ()), list(harm)]
-            others = [warning for warning in result.get(WARNINGS) or () if warning != harm.reason]
-            result[WARNINGS] = others if has_verdict else [*others, harm.reason]
+            _add_harm(result, harm, has_verdict)
         for change in result.get("option_changes") or ():
             if change["name"] in options.variables:
                 change["variable"] = options.variables[change["name"]]
@@ -81,6 +79,13 @@ class RuleRequest(NamedTuple):
         # After a restore of etcd, the API has other objects each time that it is read. The node stays as it is.
         identity = digest(stamp if stamp and self.arguments.get("cluster_read_at") else older)
         return NodeHarm(OLDER, OLDER, printable(older_warning(older)), identity)
+
+
+def _add_harm(result: dict[str, Any], harm: NodeHarm, has_verdict: bool) -> None:
+    """Add a harm to a result, which has its reason as a warning only if no verdict follows."""
+    result[HARMS] = [*result.get(HARMS, ()), list(harm)]
+    others = [warning for warning in result.get(WARNINGS) or () if warning != harm.reason]
+    result[WARNINGS] = others if has_verdict else [*others, harm.reason]
 
 
 class ModuleCluster(NamedTuple):
