@@ -141,7 +141,7 @@ def test_the_summary_of_a_removal_lists_what_it_deletes(machine):
     machine.shell(f"{DRIFT['forwarding']}; {DRIFT['upgrade']}")
     run = machine.fleet.playbook("remove", node_refuse=["losses"], nodenet_accept="*").ok()
     listed = " ".join(re.findall(r"(?m)^ +~ (.*)", run.stdout))
-    assert f"file {SYSCTL_FILE}: removed" in listed and "node agent: removed" in listed
+    assert f"files {WISH}, {SYSCTL_FILE}: removed" in listed and "node agent: removed" in listed
     assert "unit nodenet-heal.timer: stopped, disabled, removed" in listed
     assert "installed" not in listed
     assert re.findall(r"sysctl net\S+ . → .", listed) == ["sysctl net.ipv4.conf.all.route_localnet: 1 → 0"]
