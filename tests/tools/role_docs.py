@@ -36,6 +36,7 @@ END = "<!-- end of variables -->"
 #: Roles whose variables are the options of modules.
 MODULES = {"kube_nat": ["kube_nat_chains"],
            "calico_nat": ["calico_masq", "floating_ip", "service_loop_block", "calico_host_ips"]}
+_OF_TASKS = "By default, a task"
 #: Ansible refuses a role parameter that is neither an option nor an alias. It evaluates each variable that is an
 #: option, also one that uses a later result, but none that is an alias. So one entry, whose name no variable can have,
 #: gets the names of the other variables as aliases. They are a template, because users choose the suffixes of lists.
@@ -136,7 +137,9 @@ def _module_options(role: Path) -> Iterator[tuple[str, str, str, dict[str, Any]]
                 spec = _as_argument_spec(option, variable)
                 if name in NODE_VARIABLES:
                     spec.pop("default", None)
-                    spec["description"].append(f"The default is C({NODE_VARIABLES[name]}).")
+                    # A role does not have the default of a module's own task.
+                    spec["description"] = [*(line for line in spec["description"] if not line.startswith(_OF_TASKS)),
+                                           f"The default is C({NODE_VARIABLES[name]})."]
                 yield variable(name), module, name, spec
 
 

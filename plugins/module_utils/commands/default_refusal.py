@@ -11,6 +11,7 @@ without a trace, so the check costs little with any number of Services.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import cache
 
 from ..felix.address_names import BLOCKED_RANGES, FLOATING_IPS, shown_entries
 from ..kube_proxy.nftables.current import service_ranges
@@ -39,10 +40,14 @@ def refuse_harm(plan: RunPlan, context: RunContext) -> None:
     if not context.node.is_live:
         return
     connection = (context.options.default_refusal or {}).get("connection")
+    rules_changes = cache(lambda: list(plan.rules_changes()))
     with context.timer.phase("traffic"):
-        harms = find_lockouts(plan, context.node, connection)[1] if connection else []
-        for change in plan.rules_changes():
-            harms += [*_blocking_ranges(change, context), *_taken_pods(change, context)]
+        harms = find_lockouts(rules_changes, plan.service_of, context.node, connection)[1] if connection else []
+        try:
+            for change in rules_changes():
+                harms += [*_blocking_ranges(change, context), *_taken_pods(change, context)]
+        except NetfilterError as error:
+            harms.append(f"whether the change blocks the pods is unknown: {error}")
     if harms:
         raise NetfilterError(f"{harms[0]}. Nothing was written. If this is intended, give the task refuse: []")
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any
@@ -30,6 +30,7 @@ from .traffic import with_surroundings
 
 #: So many ancestors of a module are searched for its SSH session.
 _MOST_ANCESTORS = 30
+_RulesChanges = Callable[[], Iterable[RulesChange]]
 
 
 def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, Any]) -> dict[str, str]:
@@ -37,7 +38,7 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
 
     If that is unknown, the subject is ``UNKNOWN_LOCKOUT``. Outside of check mode, raises ``NetfilterError`` instead.
     """
-    reasons, texts = find_lockouts(plan, context.node, connection)
+    reasons, texts = find_lockouts(plan.rules_changes, plan.service_of, context.node, connection)
     if reasons and not context.options.check_mode:
         raise NetfilterError(f"{texts[0]}, so this module has written nothing. If this is intended, add "
                              f"{' and '.join(reasons)} to nodenet_accept")
@@ -45,7 +46,8 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
     return reasons
 
 
-def find_lockouts(plan: RunPlan, node: NodeState, connection: Mapping[str, Any]) -> tuple[dict[str, str], list[str]]:
+def find_lockouts(rules_changes: _RulesChanges, service_of: Callable[[str], str], node: NodeState,
+                  connection: Mapping[str, Any]) -> tuple[dict[str, str], list[str]]:
     """Return the result of :func:`check_lockout`, and a message for each of its items."""
     listeners = _listeners_of_ansible(node, connection)
     if not listeners:
@@ -53,22 +55,22 @@ def find_lockouts(plan: RunPlan, node: NodeState, connection: Mapping[str, Any])
     from ..trace.compare.row_fields import traffic_of
 
     traffic = traffic_of((_to_listeners(with_surroundings(change, node), listeners)
-                          for change in plan.rules_changes()), plan.service_of)
+                          for change in rules_changes()), service_of)
     port = f"port {listeners[0].port}, on which Ansible reaches the node"
     reasons = {subject: f"takes over {port}" for change in traffic["changes"] if change.get("host_ports")
                for subject in change.get("entries") or [change["service"].partition(":")[0]
                                                         or change.get("floating_ip") or change["subject"]]}
     texts = [f"{subject} {reason}. Afterwards, only a console could undo that" for subject, reason in reasons.items()]
-    if not traffic["complete"] and _may_concern(plan, listeners):
+    if not traffic["complete"] and _may_concern(rules_changes, listeners):
         reasons[UNKNOWN_LOCKOUT] = f"the change may take over {port}"
         texts.append(f"{reasons[UNKNOWN_LOCKOUT]}. Its effect is unknown ({traffic['unfinished']})")
     return reasons, texts
 
 
-def _may_concern(plan: RunPlan, listeners: list[Listener]) -> bool:
+def _may_concern(rules_changes: _RulesChanges, listeners: list[Listener]) -> bool:
     """Return whether packets to the listeners may meet a changed rule. That needs no trace through the firewall."""
     try:
-        for change in plan.rules_changes():
+        for change in rules_changes():
             server = _destination_of(listeners, change.before.family)
             affected = AffectedDestinations(change.before, change.after, MOST_DESTINATIONS, change.changed_sets)
             if server.addresses and (any(map(server.overlaps, affected.find())) or not affected.complete):

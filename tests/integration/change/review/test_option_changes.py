@@ -81,8 +81,10 @@ def test_the_last_applied_configuration_tells_other_options(host, tmp_path):
     loops = {"module": service_loop_block, "cidrs": ["10.96.0.0/12"], "families": ["ipv4"], **stored}
     write(host, **loops)
     assert planned(host, **loops, action="reject") == [("action", "drop", "reject")]
-    # Runs that do not store their configuration may have changed the rules since. Each records what it was given.
-    assert planned(host, **{**loops, "remember": False}, action="reject") == [("action", None, "reject")]
+    assert planned(host, **{**loops, "remember": False}, action="reject") == [("action", "drop", "reject")]
+    # Without a stored configuration, only the record of the last run tells what it was given.
+    unstored = {"remember": False, "state_dir": str(tmp_path / "other")}
+    assert planned(host, **{**loops, **unstored}, action="reject") == [("action", None, "reject")]
 
 
 @pytest.mark.slow

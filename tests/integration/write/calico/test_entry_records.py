@@ -172,7 +172,8 @@ def test_a_hidden_entry_waits_for_the_guard_of_another_run(nft_agent):
 @pytest.mark.slow
 def test_the_record_follows_the_agent(nft_agent):
     block(nft_agent, A, action="disabled", remember=True)
-    block(nft_agent, B)
+    # A task with another state directory does not update the stored configuration.
+    single(nft_agent.node, service_loop_block, [B])
     flush(nft_agent.node)
     nft_agent.ok("heal")
     block(nft_agent, C, action="drop")
@@ -183,7 +184,7 @@ def test_the_record_follows_the_agent(nft_agent):
 def test_a_task_for_one_family_keeps_the_stored_entries_of_the_other(nft_agent):
     block(nft_agent, "fd5f::/119", remember=True)
     reboot(nft_agent)
-    task(nft_agent.node, service_loop_block, [A], families=["ipv4"], state_dir=str(nft_agent.folder))
+    task(nft_agent.node, service_loop_block, [A], families=["ipv4"], **nft_agent.options)
     block(nft_agent, B)
     assert_has(nft_agent.node, service_loop_block, [A, B, "fd5f::/119"])
 

@@ -168,7 +168,7 @@ def run_twice(site, remember):
     if is_configured:
         assert reachable == list(filter(None, site.private))
     site.recorded, site.has_rules = CONFIGURATION if is_configured else ADDRESSES, True
-    site.stored = site.recorded if remember else site.stored
+    site.stored = site.recorded if remember or site.stored else site.stored
     return "configured" if is_configured else "shown"
 
 
@@ -208,9 +208,9 @@ def test_a_default_does_not_overrule_the_config_map(site):
 def test_a_stored_default_does_not_lift_the_limit_of_a_later_proxy(site):
     site.toggle_config_map()
     site.run(remember=True)
-    site.run(nodeport_addresses=NETWORKS)
+    site.run(nodeport_addresses=NETWORKS, state_dir="/nonexistent")
     site.lose_record()
-    assert not site.run()["changed"]
+    assert not site.run()["plan_sha256"]
 
 
 @pytest.mark.slow

@@ -85,9 +85,10 @@ def test_heal_restores_purged_parts_of_nftables_mode(nft_agent, kind, end):
 def test_heal_keeps_newer_objects_and_options(nft_agent, mode):
     nft_agent.node.add_interface("vip", VIRTUAL_IPS)
     run(nft_agent, mode, services=[service(**WEB, externalIPs=["203.0.113.1"])])
-    run(nft_agent, mode, remember=False)
+    unstored = {"remember": False, "state_dir": "/nonexistent"}
+    run(nft_agent, mode, **unstored)
     assert nft_agent.ok("heal") == ""
-    run(nft_agent, mode, remember=False, nodeport_addresses=["192.0.2.11/32"],
+    run(nft_agent, mode, **unstored, nodeport_addresses=["192.0.2.11/32"],
         endpoint_slices=[endpoint_slice("10.244.1.6"), SLICES[1]],
         services=[service(clusterIPs=WEB["clusterIPs"], ipFamilies=WEB["ipFamilies"])])
     assert nft_agent.ok("heal") == ""

@@ -130,16 +130,15 @@ def test_objects_replace_the_stored_service_cidrs(nft_agent, written):
 
 
 @pytest.mark.slow
-def test_a_configuration_of_format_3_is_completed_also_after_a_cached_result(nft_agent, written):
+def test_a_configuration_of_format_3_is_completed_by_the_next_run(nft_agent, written):
     content = json.loads(stored(nft_agent).read_text())
     # Only a run with the node's copy of the cluster file is cached.
     options = {"cluster": content["params"]["cluster"], "cluster_sha256": content["cluster_sha256"]}
     content.pop("kept", None)
     stored(nft_agent).write_text(json.dumps({**content, "version": 3}))
     assert "nothing was missing" in nft_agent.ok("restore")
-    assert not apply(nft_agent, objects(), remember=False, **options)["changed"]
-    assert (nft_agent.folder / "cache/result-kube_nat_chains.json").exists()
     assert apply(nft_agent, objects(), **options)["remembered"]
+    assert (nft_agent.folder / "cache/result-kube_nat_chains.json").exists()
     again = apply(nft_agent, objects(), **options)
     assert not again["changed"]
     assert "plan" not in again["timings"]
