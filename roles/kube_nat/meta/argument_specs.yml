@@ -325,9 +325,6 @@ argument_specs:
           - Effects on new connections that a run must not have. For example, with
             V(losses) the task fails before it writes if connections would fail
             that could work before.
-          - By default, a task refuses only to take the address and port of Ansible's
-            connection, and to block the pods. A list replaces that default, and
-            V([]) refuses nothing.
           - The default is C(node_refuse).
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
