@@ -15,7 +15,7 @@ from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection
 from ..definition import calico_module
 from ..fields import network_of
-from ..ip_pools import read_pools
+from ..ip_pools import Pool, read_pools
 from ..module import Manager
 from ..names import CIDR_BLOCK
 from ..options import DISABLED, ServiceLoopOptions
@@ -56,15 +56,18 @@ def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, con
     warnings += inline_mistakes("pools", options.pools)
     # The addresses of load balancers are meant to be advertised and blocked.
     pool_networks = [pool.network for pool in pools if not pool.lb_only]
-    # A cluster can have a pool without pods, only to keep a network from being masqueraded.
-    listed = read_pools(_pool_objects(options, ()))[0]
-    context.pod_networks = [pool.network.text for pool in (*listed, *(pool for pool in pools if pool.masquerade))
-                            if not pool.lb_only]
+    context.pod_networks = _pod_networks(options, pools)
     addresses = context.node.addresses()
     node_networks = [network_of(parse_address(address)) for address in addresses]
     return Manager(
         lambda family, _random_fully: desired_rules(cidrs, options, family, pool_networks, node_networks),
         absent_rules, [*warnings, *cidr_warnings, *pool_warnings])
+
+
+def _pod_networks(options: ServiceLoopOptions, pools: Sequence[Pool]) -> list[str]:
+    """A cluster can have a pool without pods, only to keep a network from being masqueraded."""
+    listed = {pool.network for pool in read_pools(_pool_objects(options, ()))[0]}
+    return [pool.network.text for pool in pools if not pool.lb_only and (pool.masquerade or pool.network in listed)]
 
 
 def _pool_objects(options: ServiceLoopOptions, exported: Sequence[Any]) -> list[Any]:

@@ -35,19 +35,31 @@ def loop_options(task: Any, module: str, options: Mapping[str, Any], variables: 
     if not of_loops:
         return {}
     lists = [name for name in _LISTS[module] if name in options]
-    words = _words_in(task, lists or options.keys() & {"cluster"}, variables)
-    uses_item = not words.isdisjoint(of_loops)
-    if "exclusive" in ARGUMENTS[module]["argument_spec"]:
+    if "exclusive" not in ARGUMENTS[module]["argument_spec"]:
+        if options.get("refuse") != [] and _replaces_other_items(task, lists, options, variables, of_loops):
+            raise AnsibleActionFail(f"{lists[0]}: each item of this loop would replace all rules of {module}. Nothing "
+                                    "was written. Put all entries into one task. If this is intended, give the task "
+                                    "refuse: []")
+        return {}
+    if lists:
         # A list can also get the item through a fact or a lookup, and an included file can have further tasks.
-        may_differ = words or any("ansible_loop_var" in parent.vars for parent in parents_of(task))
+        may_differ = bool(_words_in(task, lists, variables)) or _is_in_included_loop(task)
+    else:
         # One export for all items stays the whole input, or the module would no longer follow the cluster.
-        return {"exclusive": False} if uses_item or (lists and may_differ) else {}
-    has_other_target = task.delegate_to or not _words_in(task, options.keys() & {"families"}, variables).isdisjoint(
-        of_loops)
-    if lists and uses_item and not has_other_target and options.get("refuse") != []:
-        raise AnsibleActionFail(f"{lists[0]}: each item of this loop would replace all rules of {module}. Nothing was "
-                                "written. Put all entries into one task. If this is intended, give the task refuse: []")
-    return {}
+        may_differ = bool(of_loops & _words_in(task, options.keys() & {"cluster"}, variables))
+    return {"exclusive": False} if may_differ else {}
+
+
+def _replaces_other_items(task: Any, lists: Collection[str], options: Mapping[str, Any], variables: Mapping[str, Any],
+                          of_loops: set[str]) -> bool:
+    """Return whether the items of a loop give different lists to the same node and families."""
+    if task.delegate_to or of_loops & _words_in(task, options.keys() & {"families"}, variables):
+        return False
+    return bool(of_loops & _words_in(task, lists, variables))
+
+
+def _is_in_included_loop(task: Any) -> bool:
+    return any("ansible_loop_var" in parent.vars for parent in parents_of(task))
 
 
 def _loop_variables(task: Any, variables: Mapping[str, Any]) -> set[str]:
