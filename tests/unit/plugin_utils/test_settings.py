@@ -95,6 +95,8 @@ def test_module_defaults_apply_only_to_options_without_a_default(module):
     spec = ARGUMENTS[module]["argument_spec"]
     values = options(module, dict.fromkeys(spec.keys() - {"review", "blanks"}, "given")).values
     values.pop("blanks", None)
+    # The gate of the role replaces the default of a task.
+    assert values.pop("refuse") == []
     assert [name for name, value in values.items() if (value == "given") == ("default" in spec[name])] == []
 
 

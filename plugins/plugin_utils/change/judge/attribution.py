@@ -24,8 +24,10 @@ all others, also through pools and kube-proxy's ConfigMap           ``EDIT``
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import cached_property
+from ipaddress import ip_network
+from itertools import product
 
 from ....module_utils.commands.patches import DRIFT, OPTION, STATE
 from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
@@ -84,6 +86,17 @@ class HostCauses:
         if finding.cause == EffectCause.MAPPING_LACKS:
             return self.of_floating_ip(finding.effect.entry)
         return Cause.REMOVAL if self.only_removes else Cause.EDIT
+
+    def blocked_pools(self) -> Iterator[tuple[str, str]]:
+        """Yield each range of a node's first rules that would block its future pods, with their pool."""
+        outlook, edits = self._outlook, self._edits
+        if not outlook or any(outlook.before.values()) or "service_loop_block" not in edits.with_edited_lists:
+            return
+        pools = [pool for pool, is_masqueraded in outlook.after.get(POOLS, {}).items()
+                 if is_masqueraded and pool not in edits.balancer_pools]
+        for blocked, pool in product(outlook.after.get(BLOCKED_RANGES, ()), pools):
+            if ip_network(blocked, strict=False).overlaps(ip_network(pool, strict=False)):
+                yield blocked, pool
 
     def of_gap(self) -> Cause | None:
         """Return the worst cause that a loss could have which the comparison has not found."""

@@ -253,6 +253,8 @@ def _of_host(evidence: HostEvidence, moved: Collection[str], causes: HostCauses)
         yield Harm(Risk.UNKNOWN if subject == UNKNOWN_LOCKOUT else Risk.LOSS, subject, (), reason)
     yield from (Harm(Risk.LOSS if harm.is_certain else Risk.UNKNOWN, harm.subject, reason=harm.reason, of_node=harm,
                      cause=CAUSE_OF_KIND[harm.kind]) for harm in evidence.harms)
+    for blocked, pool in causes.blocked_pools() if evidence.gate.is_default and not lost else ():
+        yield Harm(Risk.LOSS, blocked, reason=f"it would block the pods of the pool {pool}", cause=Cause.EDIT)
     yield from (_of_gap(gap, evidence.gate, causes) for gap in evidence.gaps)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):
         yield from _of_effect(evidence, effect)

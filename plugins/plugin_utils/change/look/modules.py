@@ -217,7 +217,7 @@ class NodeModules:
         if not first or any(sent.get("saves") for sent in self.sent.values()):
             return dict(results)
         outlook = outlook or self._read_outlook(results, compares_all=False)
-        causes: FoundCauses = outlook.get(CAUSES) or {"unfinished": error_of(outlook)}
+        causes: FoundCauses = outlook.get(CAUSES) or FoundCauses(unfinished=error_of(outlook))
         add_export_facts(causes, self.settings, self.sent, outlook, bool(results.get(KUBE_PROXY, {}).get("followed")))
         if use := causes.get("use"):
             name_clients(use, {sent.get("cluster_sha256") or "" for sent in self.sent.values()})

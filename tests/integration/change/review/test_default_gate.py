@@ -221,6 +221,17 @@ def test_a_floating_ip_may_go_once_its_pod_is_gone(site):
     assert not site.verdict(WEB, without).refused
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("is_first_run", [True, False])
+def test_a_range_over_a_pool_is_refused_also_on_a_node_without_pods(site, is_first_run):
+    site.end_pod()
+    pool = {"calico_masq": {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}}
+    if not is_first_run:
+        site.write(WEB, {"node2": pool}, hosts=["node2"])
+    blocked = {"node2": {**pool, "service_loop_block": {"cidrs": ["10.0.0.0/8"]}}}
+    assert ("10.0.0.0/8", Cause.EDIT) in refused(site.verdict(WEB, blocked, hosts=["node2"]))
+
+
 def test_a_gap_is_refused_only_if_it_can_hide_a_refused_loss(site):
     def verdict(changes, *accepted):
         evidence = changes.evidence()._replace(gate=Gate([BY_CAUSE], accepted), gaps=["not all were compared"])

@@ -226,16 +226,12 @@ def test_snapshots_tell_which_kinds_were_read(kube_node, tmp_path):
 def test_an_audit_notes_the_guards_and_leaves_them_in_force(kube_node, tmp_path):
     fleet = Fleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file=str(tmp_path / "cluster.json"),
                   node_calico_nat=False, node_name="node1")
-    fleet.write("cluster.json", cluster(["10.244.1.5"], services=13))
-    fleet.playbook("plan").ok()
-    path = fleet.write("cluster.json", cluster(["10.244.1.5"], services=10))
-    write(kube_node, kube_nat_chains, cluster=str(path), remote_src=True, node_name="node1")
-    run = fleet.playbook("verify", nodenet_service_cidrs=["10.244.0.0/24"], nodenet_fail_on=["differs", "failed"]).ok()
-    notes = [one["evidence"] for one in fleet.read(".nodenet/verify.json")["findings"]
-             if one["code"] == "suspicious-input"]
-    assert sorted("3 of 13 services are missing" in note for note in notes) == [False, True]
-    assert "3 of 13 services are missing" in run.stdout
-    fleet.playbook("plan").failed("3 of 13 services are missing")
+    fleet.write("cluster.json", cluster([], services=0))
+    run = fleet.playbook("verify", nodenet_fail_on=["failed"]).ok()
+    [note] = [one["evidence"] for one in fleet.read(".nodenet/verify.json")["findings"]
+              if one["code"] == "suspicious-input"]
+    assert "contains no Service" in note and "A write would refuse this input" in run.flat
+    fleet.playbook("plan").failed("contains no Service")
 
 
 @pytest.mark.play
