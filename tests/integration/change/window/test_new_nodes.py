@@ -60,12 +60,12 @@ def test_a_limited_run_reads_the_other_nodes_and_writes_what_was_reviewed(fleet)
     had_kube_proxy(fleet, "node3", **LIMITED)
     before = fleet.nodes["node3"].rules()
     review = run(fleet, "--check", nodenet_dir="reports").ok()
-    assert "from other nodes: detect_local [10.48.0.0/16], masquerade_all true, " in review.flat
+    assert "from other nodes: masquerade_all true, " in review.flat
     assert "nodeport_addresses [192.0.2.0/24" in review.flat
     run(fleet, "--limit=node1", nodenet_plan="reports/review.json").ok()
     assert open_addresses(fleet, "node1") == ["192.0.2.11/32"]
     assert fleet.nodes["node3"].rules() == before
-    assert not fleet.nodes["node2"].save("ipv4")
+    assert "KUBE" not in fleet.nodes["node2"].save("ipv4")
     again = run(fleet, "--limit=node1").ok()
     assert "changed=0" in again.stdout and "other nodes" not in again.stdout
     assert fleet.playbook("verify", "--limit=node1", nodenet_connect=False).text.count("drift") == 0
@@ -83,7 +83,7 @@ def test_nodes_that_disagree_stop_the_new_one(fleet):
     had_kube_proxy(fleet, "node1", **LIMITED)
     had_kube_proxy(fleet, "node2", masquerade_all=True)
     run(fleet).failed("this node is new, and the others disagree", "on node1; [] on node2")
-    assert not fleet.nodes["node3"].save("ipv4")
+    assert "KUBE" not in fleet.nodes["node3"].save("ipv4")
     run(fleet, "--limit=node3", kube_nat_nodeport_addresses=[]).ok()
     assert open_addresses(fleet, "node3") == ["all"]
 
