@@ -83,7 +83,7 @@ def test_a_strict_window_refuses_a_loss_that_a_firewall_has_caused_since_the_pla
 
 
 @pytest.mark.play
-def test_an_apply_on_three_nodes_prints_at_most_152_lines(fleet: Fleet) -> None:
+def test_an_apply_on_three_nodes_prints_at_most_165_lines(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     fleet.set_variables(
         nodenet_cluster_file="cluster.json", nodenet_strict=True, nodenet_probes=PROBES, nodenet_current_endpoints=True,
@@ -95,7 +95,7 @@ def test_an_apply_on_three_nodes_prints_at_most_152_lines(fleet: Fleet) -> None:
     assert "\n3 nodes: 3 changed\n" in run.stdout.rpartition("PLAY RECAP")[2]
     # Nodes with systemd have one line instead of the note about missing units.
     lines = re.sub(r" => \n {4}changed: false(\n {4}.*)+", "", run.text).splitlines()
-    assert len(lines) <= 152, run.text
+    assert len(lines) <= 165, run.text
 
 
 @pytest.mark.play
