@@ -109,20 +109,14 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
     is_repeated = not running and _repeats_last_applied(params, earlier, past)
     if not is_told and not is_repeated:
         objects = cluster_objects(params, objects, warnings)
-    may_be_new = params.other_nodes is not None and not (running or past)
-    needs_rules = may_be_new or not (is_told or (is_repeated and earlier.has_applied_tables))
-    reads_rules = params.state == "present" and needs_rules
+    reads_rules = _reads_rules(params, is_told or (is_repeated and earlier.has_applied_tables), bool(running or past))
     clues, origin = _clues_on_node(params, context, past, objects or (), reads_rules)
     if is_repeated and _is_settled(params, clues):
         clues = replace(clues, cluster=ClusterClues(primary=past[-1].primary))
     elif not is_told:
         objects = cluster_objects(params, objects, warnings)
-        clues = replace(clues, cluster=read_clues(objects or (), node_name_of(params.node_name), warnings))
-        if DETECT_LOCAL in params.unset:
-            clues = replace(clues, pod_networks=partial(_pod_networks, params, context, objects or ()))
-    unknown = ""
-    if params.other_nodes and (clues.is_new or clues.is_provisional):
-        clues, origin, unknown = _with_other_nodes(params, clues, origin, objects or ())
+        clues = _with_cluster(params, context, clues, objects, warnings)
+    clues, origin, unknown = _with_other_nodes(params, clues, origin, objects)
     versions += _version_sources(clues)
     detection = _decide(replace(params, mode=clues.mode), clues, versions, objects, warnings)
     detection = replace(detection, unknown=unknown or detection.unknown)
@@ -130,20 +124,41 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
     return _with_mode(with_newer_version(detection, versions, node, is_managed=bool(earlier.params)), origin)
 
 
+def _reads_rules(params: ProxyParams, knows_options: bool, has_history: bool) -> bool:
+    """Even if no option is open, the rules tell a role whether the node is new."""
+    may_be_new = params.other_nodes is not None and not has_history
+    return params.state == "present" and (may_be_new or not knows_options)
+
+
+def _with_cluster(params: ProxyParams, context: RunContext, clues: Clues, objects: Sequence[Any] | None,
+                  warnings: list[str]) -> Clues:
+    clues = replace(clues, cluster=read_clues(objects or (), node_name_of(params.node_name), warnings))
+    if DETECT_LOCAL not in params.unset:
+        return clues
+    return replace(clues, pod_networks=partial(_pod_networks, params, context, objects or ()))
+
+
 def _with_other_nodes(params: ProxyParams, clues: Clues, origin: Origin | None,
-                      objects: Sequence[Any]) -> tuple[Clues, Origin | None, str]:
+                      objects: Sequence[Any] | None) -> tuple[Clues, Origin | None, str]:
     """Return the clues with the offers of the other nodes, the source of the mode, and why mode or version is open."""
+    if not (params.other_nodes and (clues.is_new or clues.is_provisional)):
+        return clues, origin, ""
     others, mode, unknown = OtherNodes.from_json(params.other_nodes), clues.mode, ""
     if clues.is_new and origin is Origin.PROXY_CONFIG:
         unknown = others.disagreement("mode", Known(mode, origin))
     elif clues.is_new and origin is not None:
         known, unknown, _warning = others.choose("mode")
         mode, origin = known or (mode, origin)
-    if clues.is_new and params.layout == AUTO and not (others.versions() or clues.cluster.version.versions):
-        unknown = unknown or others.disagreement(LAYOUT)
-    node = NewNode.of(objects, node_name_of(params.node_name), params.node_addresses or clues.addresses,
+    unknown = unknown or _open_version(params, clues, others)
+    node = NewNode.of(objects or (), node_name_of(params.node_name), params.node_addresses or clues.addresses,
                       mode_named(mode).default_nodeport_addresses)
     return replace(clues, mode=mode, others=others._replace(node=node)), origin, unknown
+
+
+def _open_version(params: ProxyParams, clues: Clues, others: OtherNodes) -> str:
+    """Return why the version of a new node is unknown. Its Node decides if the other nodes disagree."""
+    is_open = clues.is_new and params.layout == AUTO and not (others.versions() or clues.cluster.version.versions)
+    return others.disagreement(LAYOUT) if is_open else ""
 
 
 def _pod_networks(params: ProxyParams, context: RunContext, objects: Sequence[Any]) -> PodNetworks:

@@ -55,17 +55,25 @@ def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: 
             sources[Origin.EARLIER_RUN] = _checked(earlier.origins[FEATURE_GATES])
         if inherited is not None:
             sources[Origin.LAST_APPLIED] = _checked(inherited)
+    detection = replace(detection, objects=objects, warnings=[*detection.warnings, *warnings])
+    return _with_gates_of(sources, detection, others)
+
+
+def _with_gates_of(sources: Mapping[Origin, Mapping[str, bool]], detection: Detection[ProxyParams],
+                   others: OtherNodes | None) -> Detection[ProxyParams]:
+    """The other nodes count only if this one has no source."""
+    params = detection.params
     choice = Choice() if sources or others is None else others.choose(FEATURE_GATES)
     if choice.known:
-        sources[Origin.OTHER_NODES] = _checked(choice.known.value)
-    changed = list(_changed_gates(sources, version))
+        sources = {Origin.OTHER_NODES: _checked(choice.known.value)}
+    changed = list(_changed_gates(sources, PROXY_VERSIONS[params.layout]))
     gates = {name: value for name, value, _origin in changed}
     detected = detection.detected
     if changed:
         origins = " and ".join(dict.fromkeys(origin for _name, _value, origin in changed))
         detected = {**(detected or {}), FEATURE_GATES: {"value": gates, "source": origins}}
-    return replace(detection, params=params.with_detected({FEATURE_GATES: gates}), detected=detected, objects=objects,
-                   warnings=[*detection.warnings, *warnings], unknown=detection.unknown or choice.unknown)
+    return replace(detection, params=params.with_detected({FEATURE_GATES: gates}), detected=detected,
+                   unknown=detection.unknown or choice.unknown)
 
 
 def _changed_gates(sources: Mapping[Origin, Mapping[str, bool]],

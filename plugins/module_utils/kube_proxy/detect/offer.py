@@ -38,11 +38,7 @@ def offer_of(params: ProxyParams, node: NodeState, clues: Clues, run: PastRun) -
         values["mode"] = run.mode
     if versions := _versions(node, clues):
         values[LAYOUT] = versions
-    accepting: list[str] = []
-    if values.get(NODE_PORTS) and run.options[NODE_PORTS].origin is Origin.RULES:
-        ports = NodePorts.of_value(values[NODE_PORTS])
-        accepting = [cidr.partition("/")[0] for cidr in ports.addresses]
-    if accepting:
+    if accepting := _accepting(run):
         values[NODE_PORTS] = offered_networks(values[NODE_PORTS], (
             address for link in node.read(NETWORK).links.values() for address in link.addresses))
     return offer._replace(values=_with_default_addresses(values, run.mode), accepting=accepting)._asdict()
@@ -54,6 +50,12 @@ def offer_of_proxy(params: ProxyParams, node: NodeState, running: RunningProxy) 
         return {}
     values = {name: value for name, value in running.options.items() if name in DEFAULTS}
     return Offer(names=_names(params, node), values=_with_default_addresses(values, running.mode))._asdict()
+
+
+def _accepting(run: PastRun) -> list[str]:
+    """Return the addresses that accept node ports, if only rules tell them."""
+    value, origin = run.options[NODE_PORTS]
+    return [cidr.partition("/")[0] for cidr in NodePorts.of_value(value).addresses] if origin is Origin.RULES else []
 
 
 def _with_default_addresses(values: Mapping[str, Any], mode: str) -> dict[str, Any]:

@@ -81,7 +81,7 @@ class PodNetworks:
         misses_pods = any(pod.is_recognised_by(derived.value) and not pod.is_recognised_by(last.value) for pod in pods)
         return derived if misses_pods else last
 
-    def _candidates(self, of_others: Known | None) -> Iterator[Known]:
+    def _values_for_pools(self) -> Iterator[Known]:
         cidrs = [[str(network) for network in collapse_addresses(  # type: ignore[type-var]
             ip_network(pool.text) for pool in self._pools if pool.family == family)] for family in FAMILIES]
         # kube-proxy takes one network of each family. A wider one would take other hosts for pods.
@@ -91,13 +91,18 @@ class PodNetworks:
                          "interface": None}, Origin.POOLS)
         if has_gaps and self._has_calico:
             yield Known(_CALICO_LINKS, Origin.POOLS)
-        if self._pods and self._own_networks:
+
+    def _candidates(self, of_others: Known | None) -> Iterator[Known]:
+        yield from self._values_for_pools()
+        if not self._pods:
+            return
+        if self._own_networks:
             yield Known(NODE_CIDR, Origin.POD_CIDRS)
         # Without Nodes, their rules can have their own podCIDRs.
-        if self._pods and self._of_nodes and of_others and of_others.value and of_others.value != NODE_CIDR:
+        if self._of_nodes and of_others and of_others.value and of_others.value != NODE_CIDR:
             yield of_others
         # If only this Node lacks its podCIDRs, the next run finds them.
-        if self._pods and self._has_calico and not self._recognises_most(NODE_CIDR):
+        if self._has_calico and not self._recognises_most(NODE_CIDR):
             yield Known(_CALICO_LINKS, Origin.CALICO)
 
     def _recognises_most(self, value: Mapping[str, Any]) -> bool:

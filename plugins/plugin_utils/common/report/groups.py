@@ -223,7 +223,8 @@ def _without_findings(result: Mapping[str, Any]) -> RunResult:
 
 def module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:
     """Convert the result of a module."""
-    layout = (result.get("detected") or {}).get("layout") or {}
+    detected = result.get("detected") or {}
+    layout = detected.get("layout") or {}
     diff = [DiffEntry.from_json(entry, index)
             for entry, index in zip(result.get("diff") or (), result.get(DIFF_INDEX) or (), strict=True)]
     return ModuleResult(
@@ -233,7 +234,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"), review=result.get("review") or {},
-        detected=result.get("detected") or {},
+        detected=detected,
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
         is_compared=not result.get("not_compared"),
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
