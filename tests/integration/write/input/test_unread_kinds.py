@@ -227,7 +227,7 @@ def test_an_audit_notes_the_guards_and_leaves_them_in_force(kube_node, tmp_path)
     fleet = Fleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file=str(tmp_path / "cluster.json"),
                   node_calico_nat=False, node_name="node1")
     fleet.write("cluster.json", cluster([], services=0))
-    run = fleet.playbook("verify", nodenet_fail_on=["failed"]).ok()
+    run = fleet.playbook("verify").failed("Not compared: node1")
     [note] = [one["evidence"] for one in fleet.read(".nodenet/verify.json")["findings"]
               if one["code"] == "suspicious-input"]
     assert "contains no Service" in note and "A write would refuse this input" in run.flat
