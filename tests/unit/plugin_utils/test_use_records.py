@@ -41,7 +41,7 @@ def record(gate=OPEN, changes=(), outlook=None, **fields):
     result = {"changed": True, "plan_sha256": "a", "traffic": {"count": len(changes), "changes": changes},
               "findings": [], **fields}
     settings = SimpleNamespace(gate=gate, window=Window(WindowSettings({}, {})), modules=[])
-    modules = SimpleNamespace(host="", record=HostRecord(""), settings=settings)
+    modules = SimpleNamespace(host="", record=HostRecord(""), settings=settings, sysctl_harms=list)
     return NodePlan({"kube_nat_chains": result}, outlook).changes(modules)
 
 
