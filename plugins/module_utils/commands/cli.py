@@ -128,7 +128,7 @@ def _run(options: argparse.Namespace) -> bool:
 
         return roll_back_if_broken(state_dir, options.run, log)
     if options.command == "roll-back":
-        from ..agent.commit_confirm.rollback import roll_back_unattended
+        from ..agent.commit_confirm.unattended import roll_back_unattended
 
         return roll_back_unattended(state_dir, options.run, log, options.deadline)
     if options.command == "follow":

@@ -14,6 +14,7 @@ from typing import Any
 
 from ..agent.commit_confirm import guard, history, later_changes, left_rules, own_trials, rollback, writes
 from ..agent.commit_confirm.agent_check import check_guard
+from ..agent.commit_confirm.arming import arm
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
@@ -97,7 +98,7 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
         agent = install(state_dir, options.agent, options.agent_sha256)
         rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
         check_guard(state_dir, agent)
-        new = rollback.arm(state_dir, options.run, options.timeout, agent, options.controller, options.lock_timeout)
+        new = arm(state_dir, options.run, options.timeout, agent, options.controller, options.lock_timeout)
         return {"changed": True, "guard": new.as_result(state_dir)}
 
 
@@ -144,7 +145,7 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
             try_to_finish_confirmation(state_dir, warn)
             # The snapshot of the last confirmed run may not be in its place yet.
             if options.may_undo_confirmed and state_dir.exists(*guard.CONFIRMED):
-                rollback.check_recorded(state_dir)
+                guard.check_recorded(state_dir)
         current = guard.read_armed(state_dir)
         is_armed = current is not None and current.run_id == options.run
         if not options.run or is_armed or (options.undo_confirmed and _is_last_change(options, current)):

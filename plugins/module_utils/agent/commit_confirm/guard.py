@@ -162,6 +162,13 @@ def is_unfinished(state_dir: StateDir) -> bool:
     return state_dir.exists(*ARMED) or state_dir.exists(*CONFIRMED) or is_rolling_back(state_dir)
 
 
+def check_recorded(state_dir: StateDir) -> None:
+    """Raise ``StateError`` if the end of the last run could not be recorded."""
+    if is_unfinished(state_dir):
+        raise StateError(f"the end of the last run cannot be recorded in {state_dir.path}, so nothing was changed. "
+                         "Check that the disk is neither full nor read-only, and try again.")
+
+
 def check_no_rollback(state_dir: StateDir) -> None:
     """Raise ``StateError`` if a rollback of the last confirmed run was interrupted."""
     if is_rolling_back(state_dir):

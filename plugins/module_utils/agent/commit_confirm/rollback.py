@@ -1,12 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Arm a guard, and roll a node back: a run that is not confirmed, or the last confirmed one.
+"""Roll a node back: a run that is not confirmed, or the last confirmed one.
 
 A program can be killed at any moment, so every change of the state directory is one rename or one removal:
 
-- *Arm*: write the snapshot and the history, then ``armed.json``, then start the timer. Without ``armed.json`` there is
-  no guard.
 - *Confirm*: rename ``armed.json`` to ``confirmed.json``. From then on the new state stays. The next program under the
   lock finishes what is left: last-applied configurations, previous state, timer.
 - *Roll back*: restore the rules, then remove ``armed.json``, then the other files. As long as ``armed.json`` exists,
@@ -17,7 +15,7 @@ A program can be killed at any moment, so every change of the state directory is
 A write can also fail at any moment. Before the deciding step, that is an error, and nothing has changed. After it, it
 is a warning: the file of that step stays, and ``valid_configurations`` tells what the other files should say.
 
-All functions need the lock, except ``roll_back_unattended``, which takes it.
+All functions need the lock.
 """
 
 from __future__ import annotations
@@ -29,25 +27,23 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
-from ...netfilter.kernel.process import run_to_completion
 from ...netfilter.kernel.programs import describe
 from ...node_state.from_kernel import KernelState
 from ...reconcile.iptables import route_localnet
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...state_dir import APPLIED, PENDING, StateDir, WriteError
-from ...stored.format import NewerFormatError, StateError
+from ...stored.format import StateError
 from .. import last_applied
 from ..earlier_runs import write_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..last_applied import MODULE_ORDER, Configuration
-from ..lock import Purpose, declare, locked
+from ..lock import Purpose, declare
 from . import clock, guard, history, later_changes, left_rules, old_settings, timer, writes
-from .blockers import Blockers
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
 from .rules_before import modules_with_rules
-from .scope import RollbackScope, programs_by_module
-from .snapshot import Snapshot, read_snapshot, take_snapshot, write_snapshot
+from .scope import RollbackScope
+from .snapshot import Snapshot, read_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
 
 if TYPE_CHECKING:
@@ -58,14 +54,6 @@ _Result = TypeVar("_Result")
 
 #: Seconds to wait for the xtables lock in a rollback without a user.
 LOCK_TIMEOUT = 30
-
-#: An unattended rollback that fails is tried again: number of tries, and seconds between them.
-_TRIES = 20
-_RETRY_SECONDS = 5.0
-#: Seconds that an unattended rollback waits for the lock in each try.
-_WAIT_FOR_LOCK = 600.0
-#: Seconds between two checks of a waiting process whether its guard is still armed.
-_CHECK_SECONDS = 0.5
 
 
 class RollbackPlan(NamedTuple):
@@ -95,39 +83,6 @@ class RollbackPlan(NamedTuple):
         restored = [*describe_steps(self.steps), *_describe_configurations(self.configurations),
                     *_describe_settings(self.settings)]
         return restored or [f"entries of {module}" for module in self.records]
-
-
-def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: str, lock_timeout: int) -> ArmedGuard:
-    """Take a snapshot and start the timer. No guard may be armed. Raises ``NetfilterError``."""
-    check_recorded(state_dir)
-    remove_guard_files(state_dir)
-    runs = history.read(state_dir)
-    left_rules.prune(state_dir, runs, history.last_change(runs))
-    write_snapshot(state_dir, take_snapshot(state_dir, lock_timeout), guard.SNAPSHOT)
-    now = time.time()
-    armed = ArmedGuard(run_id, now, now + timeout, timer.available_timer(), agent, controller)
-    history.add(state_dir, history.Run(run_id, now, guard.ROLLED_BACK))
-    writes.begin(state_dir, writes.RunWrites(run_id, now, programs_by_module()),
-                 kept={run.run_id for run in history.read(state_dir)})
-    if guard.last_outcome(state_dir, run_id)[0]:
-        state_dir.remove(*guard.LAST)
-    clock.start(run_id, now)
-    state_dir.write_json(armed._asdict(), *guard.ARMED)
-    try:
-        timer.start(state_dir, armed)
-    except NetfilterError:
-        state_dir.remove(*guard.ARMED)
-        timer.stop(state_dir, armed.timer, run_id)
-        remove_guard_files(state_dir)
-        raise
-    return armed
-
-
-def check_recorded(state_dir: StateDir) -> None:
-    """Raise ``StateError`` if the end of the last run could not be recorded."""
-    if guard.is_unfinished(state_dir):
-        raise StateError(f"the end of the last run cannot be recorded in {state_dir.path}, so nothing was changed. "
-                         "Check that the disk is neither full nor read-only, and try again.")
 
 
 def again_after_hang(action: Callable[[], _Result], log: Log) -> _Result:
@@ -423,69 +378,3 @@ def valid_configurations(state_dir: StateDir) -> list[Configuration]:
             configurations[module] = kept.get(module) or previous.applied.get(module, Configuration(module, None))
     return [configurations[module] for module in MODULE_ORDER
             if module in configurations and configurations[module].params is not None]
-
-
-def roll_back_unattended(state_dir: StateDir, run_id: str, log: Log, deadline: float | None = None) -> bool:
-    """Roll back a run if its guard is armed. Return False if that failed in all tries.
-
-    ``deadline``: first wait until the guard with this deadline expires. This process replaces a systemd timer.
-    """
-    state_dir.check_versions()
-    if deadline is None:
-        return run_to_completion(lambda tell: _try_to_roll_back(state_dir, run_id, None, tell), log)
-    armed = _read_armed(state_dir, run_id, deadline)
-    # The clock is read last, so that the wait cannot end before the guard expires.
-    end = (armed.remaining if armed else 0) + clock.uptime()
-    return run_to_completion(lambda tell: not _wait_for_deadline(state_dir, run_id, deadline, end)
-                             or _try_to_roll_back(state_dir, run_id, deadline, tell), log)
-
-
-def _wait_for_deadline(state_dir: StateDir, run_id: str, deadline: float, end: float) -> bool:
-    """Sleep until ``end`` seconds after the boot. Return False as soon as this guard is not armed any more."""
-    while _read_armed(state_dir, run_id, deadline):
-        remaining = end - clock.uptime()
-        if remaining <= 0:
-            return True
-        time.sleep(min(remaining, _CHECK_SECONDS))
-    return False
-
-
-def _read_armed(state_dir: StateDir, run_id: str, deadline: float | None) -> ArmedGuard | None:
-    """Return the guard of a run if it is armed. With a damaged file, it is.
-
-    ``deadline``: that of the guard. One that is armed again for the same run has another, and a timer of its own.
-    """
-    try:
-        armed = guard.read_armed(state_dir)
-    except NewerFormatError:
-        raise
-    except StateError:
-        since = clock.armed_since(run_id) or time.time()
-        return ArmedGuard(run_id, since, deadline or since, timer.available_timer(), agent="")
-    return armed if armed and armed.run_id == run_id and deadline in (None, armed.deadline) else None
-
-
-def _try_to_roll_back(state_dir: StateDir, run_id: str, deadline: float | None, log: Log) -> bool:
-    blockers = Blockers(state_dir, lambda: _read_armed(state_dir, run_id, deadline) is not None, log)
-    for remaining in reversed(range(_TRIES)):
-        try:
-            with locked(state_dir, f"rollback of run {run_id}", _WAIT_FOR_LOCK, blockers.look):
-                armed = _read_armed(state_dir, run_id, deadline)
-                if armed is not None:
-                    roll_back(state_dir, armed, _reason(armed), log)
-                else:
-                    log(f"run {run_id} has no guard armed, so there is nothing to roll back")
-                    try_to_finish_confirmation(state_dir, log)
-                return True
-        except NetfilterError as error:
-            log(f"the rollback of run {run_id} FAILED: {error}")
-        if remaining:
-            log(f"trying again in {_RETRY_SECONDS:g} seconds")
-            time.sleep(_RETRY_SECONDS)
-    return False
-
-
-def _reason(armed: ArmedGuard) -> str:
-    if armed.expired:
-        return f"not confirmed until {guard.format_time(armed.deadline)}"
-    return "requested by the user"

@@ -12,7 +12,7 @@ import time
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import clock, guard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.rollback import roll_back_unattended
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.unattended import roll_back_unattended
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal
 from support.drivers.calico import everything
 from support.samples.guarded import NEW, OLD, run

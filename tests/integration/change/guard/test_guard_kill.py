@@ -314,7 +314,7 @@ def test_the_files_of_a_rollback_that_was_killed_at_its_end_are_removed(nft_agen
 @pytest.mark.slow
 def test_arming_that_was_killed_before_any_step_leaves_no_guard_or_a_complete_one(
         nft_agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
-    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import rollback, timer
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import arming, timer
 
     agent = nft_agent
     old = prepare(agent)
@@ -323,7 +323,7 @@ def test_arming_that_was_killed_before_any_step_leaves_no_guard_or_a_complete_on
     monkeypatch.setattr(timer, "start", lambda *_arguments: None)
 
     def arm(limit: int) -> None:
-        steps_until(limit, lambda: rollback.arm(agent.state, "run-1", 5, str(agent.sent), "tests", 10), monkeypatch)
+        steps_until(limit, lambda: arming.arm(agent.state, "run-1", 5, str(agent.sent), "tests", 10), monkeypatch)
 
     for limit in range(8):
         agent.node.run_inside(functools.partial(arm, limit))
