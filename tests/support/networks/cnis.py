@@ -9,6 +9,7 @@ masquerade. The others imitate the rules of an agent, and the place that it give
     CNI          masquerading in POSTROUTING                   accepting chain in FORWARD
     bridge       one more rule at the end for each pod         none
     flannel      deleted and appended again                    appended if it is missing
+    flannel-nft  a table of nftables with the same priority    a chain in that table
     kube-router  appended if it is missing                     moved to the first place
     cilium       moved to the first place                      moved to the first place
     kindnet      a table of nftables with an earlier priority  none
@@ -189,6 +190,38 @@ class Flannel(MasqueradingCni):
         self._append_if_missing(family, "filter", "FORWARD -j FLANNEL-FWD")
 
 
+class FlannelInNftables(MasqueradingCni):
+    """flanneld with ``EnableNFTables``. Its chain has the priority of the table nat, so the newer of both comes first.
+
+    A restart replaces only the rules, so the order stays.
+    """
+
+    name = "flannel-nft"
+
+    def _write_rules(self, family: str, ranges: PodRanges) -> None:
+        ip, cluster, local = "ip" if family == "ipv4" else "ip6", ranges.cluster, ranges.local
+        self.node.exec("nft", "-f", "-", text=f"""
+            add table {ip} flannel-{family}
+            flush table {ip} flannel-{family}
+            table {ip} flannel-{family} {{
+                chain postrtg {{
+                    type nat hook postrouting priority 100
+                    meta mark 0x4000 return
+                    {ip} saddr {local} {ip} daddr {cluster} return
+                    {ip} saddr {cluster} {ip} daddr {local} return
+                    {ip} saddr != {cluster} {ip} daddr {local} return
+                    {ip} saddr {cluster} {ip} daddr != {_MULTICAST[family]} masquerade fully-random
+                    {ip} saddr != {cluster} {ip} daddr {cluster} masquerade fully-random
+                }}
+                chain forward {{
+                    type filter hook forward priority 0
+                    {ip} saddr {cluster} accept
+                    {ip} daddr {cluster} accept
+                }}
+            }}
+            """)
+
+
 class KubeRouter(MasqueradingCni):
     """kube-router, which masquerades nothing that goes to a pod or a node. Each sync acts like a start."""
 
@@ -235,7 +268,8 @@ class Kindnet(MasqueradingCni):
             "chain postrouting {", "type nat hook postrouting priority srcnat - 10", *rules, "}", "}", ""]))
 
 
-CNIS: dict[str, type[MasqueradingCni]] = {cni.name: cni for cni in (Bridge, Flannel, KubeRouter, Cilium, Kindnet)}
+CNIS: dict[str, type[MasqueradingCni]] = {
+    cni.name: cni for cni in (Bridge, Flannel, KubeRouter, Cilium, Kindnet, FlannelInNftables)}
 
 
 def _portmap_configuration(pod: CniPod) -> dict[str, Any]:

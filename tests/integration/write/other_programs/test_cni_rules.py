@@ -18,7 +18,8 @@ _OTHER = "-A POSTROUTING -j RETURN"
 
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 @pytest.mark.parametrize(("cni", "is_behind_after_restart"), [
-    ("bridge", True), ("flannel", True), ("kube-router", False), ("cilium", False), ("kindnet", False)])
+    ("bridge", True), ("flannel", True), ("kube-router", False), ("cilium", False), ("kindnet", False),
+    ("flannel-nft", False)])
 def test_a_cni_masquerades_and_takes_its_place_again(tmp_path, cni, is_behind_after_restart, backend):
     with ExitStack() as stack:
         site = CniNode(stack, tmp_path, cni, backend)
