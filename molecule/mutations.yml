@@ -401,7 +401,7 @@
 - what: The path of an expectation ends at its first node
   tests: tests/integration/change/expectations/test_expectation_paths.py
   test: test_each_node_and_address_of_a_path_counts
-  file: plugins/plugin_utils/change/judge/expected/paths.py
+  file: plugins/plugin_utils/common/expected/paths.py
   old: "if handover is None:"
   new: "if True:"
 - what: An expectation shrinks with its Service

@@ -20,7 +20,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.messages import join_first, short_repr
 from ...module_utils.netfilter.model import FAMILIES
-from ..change.look.exported_pods import pool_networks_in
+from ..common.node.exported_pods import pool_networks_in
 from .checks import Checks
 from .export import Export, Item, family, plain, value
 from .network import CLIENT, GATEWAY, PORT, Network, is_in

@@ -19,8 +19,8 @@ from typing import Any, TypeVar
 from ...module_utils.cluster.conversions import as_flag, as_list, as_number, as_text
 from ...module_utils.expectations.layout import ClusterLayout
 from ...module_utils.felix.floating_ips.pod_directory import PodDirectory
-from ..change.look.exported_pods import ExportedPods
 from ..common.cluster.pod_names import pod_names
+from ..common.node.exported_pods import ExportedPods
 
 Item = dict[str, Any]
 _T = TypeVar("_T")

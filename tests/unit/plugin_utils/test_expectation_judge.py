@@ -22,8 +22,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import JointResult
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.expected.grades import Grade
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.expected.outcomes import judge_expectations
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expectations import (
@@ -31,6 +29,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expect
     count_expectations,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.uses import joined_record
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.expected.grades import Grade
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.expected.outcomes import judge_expectations
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import module_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.expect_variables import read_expectations
 

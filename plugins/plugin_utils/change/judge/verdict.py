@@ -32,6 +32,8 @@ from ....module_utils.reconcile.node_harm import NodeHarm
 from ....module_utils.reconcile.result import UNKNOWN_LOCKOUT
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
+from ...common.expected.grades import Grade
+from ...common.expected.outcomes import ExpectationResult, judge_expectations
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
@@ -39,8 +41,6 @@ from .attribution import HostCauses, causes_by_host
 from .cause import Cause, worst
 from .entry_effects import MissingEffect, is_among, missing_effects, reason_of
 from .evidence import HostEvidence
-from .expected.grades import Grade
-from .expected.outcomes import ExpectationResult, judge_expectations
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
 from .gate import Gate
 from .missing_services import Witness

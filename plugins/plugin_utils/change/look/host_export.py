@@ -22,8 +22,8 @@ from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.reconcile.outlook_fields import FoundUse
 from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.cluster.saved_pods import noted_pod_directory
+from ...common.node.exported_pods import ExportedPods, pool_networks_in
 from ...common.node.mapped_pods import MappedPods
-from .exported_pods import ExportedPods, pool_networks_in
 from .host_settings import HostSettings
 
 #: The sysctls that decide about a connection, by the option of ``_prepare_node`` that switches them on.

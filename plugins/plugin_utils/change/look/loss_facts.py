@@ -16,10 +16,10 @@ from ....module_utils.reconcile.outlook_fields import FoundCauses, MissingServic
 from ...common.cluster.listed_services import unlisted_services
 from ...common.cluster.reduce import ReducedFile
 from ...common.cluster.saved_pods import noted_pod_directory
+from ...common.node.exported_pods import ExportedPods
 from ...common.variables.settings import KUBE_PROXY
 from ..judge.missing_services import Witness
 from ..records.witnesses import note_witness
-from .exported_pods import ExportedPods
 from .host_settings import HostSettings
 
 _Sent = Mapping[str, Mapping[str, Any]]

@@ -26,6 +26,7 @@ from ....module_utils.reconcile.context import OFFER
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.outlook_fields import FoundCauses
 from ....module_utils.reconcile.result import CAUSES, edits_in
+from ...common.node.exported_pods import pool_networks_in
 from ...common.report.results import OUTLOOK, error_of
 from ...common.runtime.private_names import task_of
 from ...common.variables.settings import KUBE_PROXY, Options
@@ -35,7 +36,6 @@ from ..judge.floating_ips import places_by_objects
 from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
 from ..records.machines import IDENTITIES
-from .exported_pods import pool_networks_in
 from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult
 from .host_settings import STOP_HEALING, HostSettings

@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
+from ...common.expected.grades import Grade
 from ...common.files import write_private
 from ...common.report.earlier_files import remove_report
 from ...common.report.results import results_folder
-from ..judge.expected.grades import Grade
 from ..judge.floating_ips import FleetFloatingIP
 from ..judge.verdict import Ruling, Verdict
 from .host_changes import HostChanges

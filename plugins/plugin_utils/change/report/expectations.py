@@ -9,11 +9,11 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from ...common.expected.grades import Grade
+from ...common.expected.outcomes import ExpectationResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, SKIPPED, Case
 from ...common.report.values import first_of
-from ..judge.expected.grades import Grade
-from ..judge.expected.outcomes import ExpectationResult
 from ..judge.verdict import Verdict
 from .entries import EffectLine, Entry, EntryKind, counted_as
 

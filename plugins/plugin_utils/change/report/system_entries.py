@@ -11,7 +11,7 @@ from ....module_utils.system.system_change import KINDS, SystemChange
 from ...common.report.system_lines import by_object, system_lines
 from ...common.report.values import first_of
 from ..judge.evidence import HostEvidence
-from ..judge.expected.repairs import TRACED_SYSCTLS, repaired_expectations
+from ..judge.repairs import TRACED_SYSCTLS, repaired_expectations
 from .entries import EffectLine, Entry, EntryKind
 
 

@@ -14,8 +14,8 @@ from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.expectations.layout import of_family, valid_networks
 from ....module_utils.netfilter.model import IPV6
 from ....module_utils.system.localnet import ALONE, BEFORE_RULES
+from ...common.node.exported_pods import pool_networks_in
 from ...common.variables.settings import Options, Variables
-from ..look.exported_pods import pool_networks_in
 
 
 def objects_have_ipv6(items: Iterable[Any], kind: str = "") -> bool:

@@ -17,6 +17,7 @@ from .....module_utils.cluster.lenient import value_at
 from .....module_utils.expectations.layout import valid_networks
 from .....module_utils.expectations.trials.decision import failure_text, title_of
 from .....module_utils.expectations.trials.records import TrialPhase, TrialSet
+from ....common.node.exported_pods import pool_networks_in
 from ....common.node.rule_request import RuleRequests
 from ....common.report.host_ranges import compact_hosts
 from ....common.report.results import UNREACHABLE
@@ -24,7 +25,6 @@ from ....common.report.values import first_of
 from ....common.runtime.private_names import remove_sent_files
 from ....common.step import INPUT_ERRORS
 from ....common.variables.settings import KUBE_PROXY
-from ...look.exported_pods import pool_networks_in
 from ...look.host_steps import plain
 from ...look.modules import NodeModules
 from ...report.entries import counted_as

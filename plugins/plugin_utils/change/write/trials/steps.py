@@ -27,6 +27,7 @@ from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from .....module_utils.sender.pods import Source
 from ....common.cluster.saved_pods import noted_pod_directory
 from ....common.files import write_private
+from ....common.node.exported_pods import pool_networks_in
 from ....common.node.membership import WITHOUT_NODE
 from ....common.report.results import UNREACHABLE, error_of
 from ....common.runtime.private_names import remove_sent_files
@@ -35,7 +36,6 @@ from ....common.variables.settings import KUBE_PROXY
 from ...journal.entries import current_entries, enter
 from ...journal.permission import JournalBatch
 from ...journal.records import RollbackTried
-from ...look.exported_pods import pool_networks_in
 from ...look.host_steps import plain, with_cached_cluster
 from ...look.modules import NodeModules
 from ...records.host_changes import HostChanges

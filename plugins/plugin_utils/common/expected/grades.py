@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from enum import IntEnum
 from typing import NamedTuple
 
-from .....module_utils.expectations.expectation import OUTSIDE, Expectation
-from .....module_utils.expectations.reasons import BY_FLOATING_IP
-from .....module_utils.expectations.results import Fate, Start
+from ....module_utils.expectations.expectation import OUTSIDE, Expectation
+from ....module_utils.expectations.reasons import BY_FLOATING_IP
+from ....module_utils.expectations.results import Fate, Start
 from .paths import PathEnd
 
 

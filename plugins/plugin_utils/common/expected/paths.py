@@ -10,11 +10,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import NamedTuple
 
-from .....module_utils.expectations.expectation import OUTSIDE
-from .....module_utils.expectations.results import Fate, Handover, NodePaths, OuterLink, Start, Way
-from .....module_utils.netfilter.model import IPV4, IPV6
-from .....module_utils.trace.model.ranges import Ranges, intersect
-from .....module_utils.trace.model.values import network_ranges
+from ....module_utils.expectations.expectation import OUTSIDE
+from ....module_utils.expectations.results import Fate, Handover, NodePaths, OuterLink, Start, Way
+from ....module_utils.netfilter.model import IPV4, IPV6
+from ....module_utils.trace.model.ranges import Ranges, intersect
+from ....module_utils.trace.model.values import network_ranges
 
 #: The client's node, the node of a node port, and the node of the pod.
 _MOST_NODES = 3

@@ -28,9 +28,9 @@ from functools import cached_property
 from itertools import filterfalse
 from typing import NamedTuple
 
-from .....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
-from .....module_utils.expectations.results import EntryPaths, Fate, NodePaths, Start
-from .....module_utils.trace.model.ranges import ANY, Ranges, intersect, subtract, union
+from ....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
+from ....module_utils.expectations.results import EntryPaths, Fate, NodePaths, Start
+from ....module_utils.trace.model.ranges import ANY, Ranges, intersect, subtract, union
 from .grades import Grade, Graded, grade_ends
 from .paths import FleetPaths, PathEnd
 

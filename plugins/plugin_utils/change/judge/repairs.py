@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from .....module_utils.expectations.expectation import Expectation
-from .....module_utils.expectations.results import Fate, NodePaths, Start
-from .....module_utils.netfilter.model import IPV4, IPV6
-from .....module_utils.netfilter.rules.addresses import family_of
-from .grades import Grade, grade_ends
-from .paths import FleetPaths, PathEnd
+from ....module_utils.expectations.expectation import Expectation
+from ....module_utils.expectations.results import Fate, NodePaths, Start
+from ....module_utils.netfilter.model import IPV4, IPV6
+from ....module_utils.netfilter.rules.addresses import family_of
+from ...common.expected.grades import Grade, grade_ends
+from ...common.expected.paths import FleetPaths, PathEnd
 
 #: The sysctls of a run on which a trace depends, each with the family of its connections.
 TRACED_SYSCTLS = {"net.ipv4.ip_forward": IPV4, "net.bridge.bridge-nf-call-iptables": IPV4,

@@ -16,10 +16,10 @@ from ....module_utils.expectations.expectation import as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
 from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import first_names
-from ...common.cluster.file import load_items, no_garbage_collection
-from ...common.cluster.reduce import ReducedFile
-from ...common.cluster.saved_pods import saved_pod_directory
-from ...common.files import once_per_run
+from ..cluster.file import load_items, no_garbage_collection
+from ..cluster.reduce import ReducedFile
+from ..cluster.saved_pods import saved_pod_directory
+from ..files import once_per_run
 
 
 class ExportedPods(NamedTuple):
