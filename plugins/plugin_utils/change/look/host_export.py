@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Any
 
@@ -13,8 +13,6 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.commands.prepare_node import PrepareOptions
-from ....module_utils.expectations.expectation import Expectation, as_address
-from ....module_utils.expectations.layout import is_within
 from ....module_utils.expectations.results import ExpectationRequest, module_with_objects
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
@@ -63,13 +61,13 @@ class HostExport:
         module = module_with_objects(sent)
         settings, expectations = self._settings, self._settings.expectations
         names = settings.node_names(module)
-        pods, named_pods = self._needed_pods(expectations.entries, names)
+        pods, named_pods = self._pods.needed_by(expectations.entries, names)
         request = ExpectationRequest(
             expectations.own, names, pods, named_pods, has_all_pods=self._pods.are_all, sysctls=self.sysctls(),
             has_all_modules=settings.has_all_modules,
             is_retired=all(options.get("state") == "absent" for options in sent.values()),
             of_other_hosts=expectations.of_others,
-            without_pods=self.mapped_pods(sent).without_pods(self._in_pod_networks(expectations.entries)))
+            without_pods=self.mapped_pods(sent).without_pods(self._pods.destinations_of(expectations.entries)))
         return request.as_argument(module, sent[module])
 
     def sysctls(self) -> list[str]:
@@ -96,22 +94,6 @@ class HostExport:
     def mapped_pods(self, sent: Mapping[str, _Options]) -> MappedPods:
         """Return the host's mappings with the pods of its export."""
         return MappedPods(sent.get("floating_ip", {}), self._file.path if self._file else "")
-
-    def _in_pod_networks(self, expectations: Iterable[Expectation]) -> list[str]:
-        return [address for entry in expectations if entry.works and (address := as_address(entry.target.address))
-                and is_within(address, self._pods.networks)]
-
-    def _needed_pods(self, expectations: Sequence[Expectation],
-                     nodes: Sequence[str]) -> tuple[dict[str, str], dict[str, Sequence[str]]]:
-        """Return the fields ``pods`` and ``named_pods`` of a request."""
-        pods = self._pods
-        words = {word for entry in expectations
-                 for word in (entry.source, entry.reaches, entry.target.name, entry.target.address)}
-        named = {name: pods.by_name[name] for name in words if name in pods.by_name}
-        # One pod of each other node shows whether the cluster uses podCIDRs.
-        addresses = words.union(*named.values(), *(own if node in nodes else own[:1]
-                                                   for node, own in pods.by_node.items()))
-        return {address: pods.node_by_address[address] for address in addresses & pods.node_by_address.keys()}, named
 
 
 def name_clients(use: FoundUse, checksums: Iterable[str]) -> None:

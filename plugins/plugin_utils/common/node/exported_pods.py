@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import ansible.constants as C
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ....module_utils.expectations.expectation import as_address
+from ....module_utils.expectations.expectation import Expectation, as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
 from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import first_names
@@ -56,6 +56,22 @@ class ExportedPods(NamedTuple):
                 return cls.of(ClusterLayout(load_items(file.path), pods.nodes), pods, file.pod_names)
 
         return once_per_run(C.DEFAULT_LOCAL_TMP, "pods", [file.path], read)
+
+    def needed_by(self, expectations: Iterable[Expectation],
+                  nodes: Sequence[str]) -> tuple[dict[str, str], dict[str, Sequence[str]]]:
+        """Return the fields ``pods`` and ``named_pods`` of a request. ``nodes``: what its host may be called."""
+        words = {word for entry in expectations
+                 for word in (entry.source, entry.reaches, entry.target.name, entry.target.address)}
+        named = {name: self.by_name[name] for name in words if name in self.by_name}
+        # One pod of each other node shows whether the cluster uses podCIDRs.
+        addresses = words.union(*named.values(), *(own if node in nodes else own[:1]
+                                                   for node, own in self.by_node.items()))
+        return {address: self.node_by_address[address] for address in addresses & self.node_by_address.keys()}, named
+
+    def destinations_of(self, expectations: Iterable[Expectation]) -> list[str]:
+        """Return the addresses in the networks of pods that entries must reach."""
+        return [address for entry in expectations if entry.works and (address := as_address(entry.target.address))
+                and is_within(address, self.networks)]
 
     def outside_of_pools(self, node: str, pools: Sequence[str], families: Iterable[str]) -> Iterator[str]:
         """Yield a sentence if some pods of a node are in none of these pools."""
