@@ -44,26 +44,28 @@ class RunEdits(NamedTuple):
         """Read the results of the modules."""
         found = cast(FoundCauses, next((module.causes for module in modules if module.causes), {}))
         changing = [module for module in modules if module.plan_sha256]
-        return cls([module.name for module in changing], [module.name for module in changing if module.removes_all],
-                   [option["name"] for module in changing for option in module.option_changes],
-                   is_followed=any(module.is_followed for module in changing))._with_search(found)._with_facts(found)
+        edits = cls([module.name for module in changing], [module.name for module in changing if module.removes_all],
+                    [option["name"] for module in changing for option in module.option_changes],
+                    is_followed=any(module.is_followed for module in changing))
+        return _with_facts(_with_search(edits, found), found)
 
-    def _with_search(self, found: FoundCauses) -> RunEdits:
-        rows = {key: [PatchCause(*cause) for part in parts for cause in part["causes"]]
-                for key, parts in found.get("rows", {}).items()}
-        return self._replace(rows=rows, of_all_rows=PatchCause(*found["of_all_rows"]) if "of_all_rows" in found
-                             else None)
 
-    def _with_facts(self, found: FoundCauses) -> RunEdits:
-        lists, losses = found.get("edited_lists", {}), found.get("service_losses")
-        edits = self._replace(
-            with_edited_lists=[module for module in lists if lists[module]],
-            with_same_lists=[module for module in lists if not lists[module]],
-            knows_old_services="services" in found or "first_services" in found,
-            unlisted={*found.get("unlisted_services", ())}, unexported={*found.get("unexported_endpoints", ())},
-            exported_pods={*found.get("exported_pods", ())}, lacks_localnet=found.get("lacks_localnet", False),
-            balancer_pools=found.get("balancer_pools", ()))
-        if losses is None:
-            return edits
-        return edits._replace(has_compared_services=True, missing=losses["missing"],
-                              unexplained={*losses["unexplained"]}, node_count=losses["node_count"])
+def _with_search(edits: RunEdits, found: FoundCauses) -> RunEdits:
+    rows = {key: [PatchCause(*cause) for part in parts for cause in part["causes"]]
+            for key, parts in found.get("rows", {}).items()}
+    return edits._replace(rows=rows, of_all_rows=PatchCause(*found["of_all_rows"]) if "of_all_rows" in found else None)
+
+
+def _with_facts(edits: RunEdits, found: FoundCauses) -> RunEdits:
+    lists, losses = found.get("edited_lists", {}), found.get("service_losses")
+    edits = edits._replace(
+        with_edited_lists=[module for module in lists if lists[module]],
+        with_same_lists=[module for module in lists if not lists[module]],
+        knows_old_services="services" in found or "first_services" in found,
+        unlisted={*found.get("unlisted_services", ())}, unexported={*found.get("unexported_endpoints", ())},
+        exported_pods={*found.get("exported_pods", ())}, lacks_localnet=found.get("lacks_localnet", False),
+        balancer_pools=found.get("balancer_pools", ()))
+    if losses is None:
+        return edits
+    return edits._replace(has_compared_services=True, missing=losses["missing"],
+                          unexplained={*losses["unexplained"]}, node_count=losses["node_count"])

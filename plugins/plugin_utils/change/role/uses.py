@@ -100,8 +100,7 @@ def _conflicts(earlier: Sequence[RecordedUse], later: RecordedUse) -> Iterator[s
 def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: bool, conflict: str,
             machines: Sequence[Machine], without_node: Collection[str]) -> UseReview:
     hosts, left_out = _hosts_of(uses, unreached, without_node)
-    # To check several hosts on one machine does no harm.
-    wrong = wrong_machines(machines, [use.hosts for use, _records in uses if not use.is_check])
+    wrong = wrong_machines(machines, _written_hosts(uses))
     changes = [HostChanges(record.host, error=wrong[record.host]) if record.host in wrong else record
                for record in _changes_of_hosts(hosts, uses, unreached)]
     clusters = {record.cluster for record in changes if record.modules}
@@ -116,6 +115,11 @@ def _review(uses: Sequence[RecordedUse], unreached: Sequence[str], is_whole: boo
     needs_all_hosts = not wrong.keys().isdisjoint(fleet.failed) or any(use.needs_all_hosts for use, _records in uses)
     return UseReview(fleet, hosts, any(use.is_pinned for use, _records in uses), clusters, conflict,
                      needs_all_hosts, uses[-1].use.fail_on, window)
+
+
+def _written_hosts(uses: Sequence[RecordedUse]) -> list[Sequence[str]]:
+    """Return the hosts of each use that writes. To check several hosts on one machine does no harm."""
+    return [use.hosts for use, _records in uses if not use.is_check]
 
 
 def _machine_warnings(machines: Sequence[Machine], uses: Sequence[RecordedUse],
