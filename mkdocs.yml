@@ -96,5 +96,5 @@ nav:
       - Budgets: develop/budgets.md
       - Real programs: develop/real-programs.md
       - Lives of a fleet: develop/lives.md
-      - A month beside kube-proxy: develop/month.md
+      - Months: develop/month.md
       - Scenarios: scenarios.md
