@@ -127,7 +127,7 @@ def write_like_kube_proxy(site, *objects, **options):
     """Write rules without the state directory."""
     other = site.export.with_name("other.json")
     other.write_text(json.dumps({"kind": "List", "items": [NODE, BALANCER, *objects]}))
-    site.run(cluster=str(other), state_dir="/nonexistent", remember=False, **options)
+    site.run(cluster=str(other), state_dir=str(other.with_name("other-state")), remember=False, **options)
 
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])

@@ -72,6 +72,9 @@ def test_module_roles_and_audit_agree_on_each_list(module, option, variable):
         else:
             # The default of a role can be the same as that of the module.
             default = ARGUMENTS[module]["argument_spec"][option].get("default")
+            if (read, option) == (of_node, "refuse"):
+                # The verdict of the role replaces the default refusals of a module's own task.
+                default = []
             assert read({name: VALUES[kind]}).get(option, default) == read({}).get(option, default) == default
 
 

@@ -208,7 +208,7 @@ def test_a_default_does_not_overrule_the_config_map(site):
 def test_a_stored_default_does_not_lift_the_limit_of_a_later_proxy(site):
     site.toggle_config_map()
     site.run(remember=True)
-    site.run(nodeport_addresses=NETWORKS, state_dir="/nonexistent")
+    site.run(nodeport_addresses=NETWORKS, state_dir=str(site.cluster.with_name("other-state")))
     site.lose_record()
     assert not site.run()["plan_sha256"]
 

@@ -163,7 +163,7 @@ def test_the_agent_removes_floating_ips_only_if_it_has_read_pods(kube_node, sent
     agent = Agent(kube_node, tmp_path)
     agent.install()
     write(kube_node, floating_ip, **{**sent(without("Pod")), **agent.options})
-    write(kube_node, floating_ip, **{**sent(OBJECTS), "remember": False, "state_dir": "/nonexistent"})
+    write(kube_node, floating_ip, **{**sent(OBJECTS), "remember": False, "state_dir": str(tmp_path / "other")})
     restored = agent.run("restore")
     assert "contains no Pod" in restored.stdout + restored.stderr
     assert rules(kube_node, "nat", "cali-fip-dnat")

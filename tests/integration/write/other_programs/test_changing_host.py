@@ -82,10 +82,10 @@ def test_heal_restores_purged_parts_of_nftables_mode(nft_agent, kind, end):
 
 @pytest.mark.slow
 @both_modes
-def test_heal_keeps_newer_objects_and_options(nft_agent, mode):
+def test_heal_keeps_newer_objects_and_options(nft_agent, mode, tmp_path):
     nft_agent.node.add_interface("vip", VIRTUAL_IPS)
     run(nft_agent, mode, services=[service(**WEB, externalIPs=["203.0.113.1"])])
-    unstored = {"remember": False, "state_dir": "/nonexistent"}
+    unstored = {"remember": False, "state_dir": str(tmp_path / "other-state")}
     run(nft_agent, mode, **unstored)
     assert nft_agent.ok("heal") == ""
     run(nft_agent, mode, **unstored, nodeport_addresses=["192.0.2.11/32"],
