@@ -12,6 +12,7 @@ import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import escaping, show_warning
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import resolve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import warn_about_unknown
@@ -27,6 +28,7 @@ class ActionModule(ActionBase):
 
     _requires_connection = False
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Write the missing files, and say what is left to the user."""
         super().run(tmp, task_vars)
@@ -48,5 +50,5 @@ class ActionModule(ActionBase):
         for text in additions.notes:
             Display().display(text)
         for text in additions.to_do:
-            Display().warning(text)
+            show_warning(text)
         return {"changed": bool(additions.files)}

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import escaping
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import audits_saves
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.kubespray import kubespray_node_name
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
@@ -35,6 +36,7 @@ class ActionModule(ActionBase):
 
     _requires_connection = False
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return the name of the survey, and whether a node has something to do."""
         super().run(tmp, task_vars)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
@@ -19,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pendin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import show_warning
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import audits_saves, wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import preview_variable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import PLAYBOOK, resolve
@@ -43,7 +43,7 @@ class ActionModule(Step):
         check_unloaded(self.variables, self._loader)
         if is_plan and not preview_variable(self.variables):
             if problem := ignored_pattern(self.variables, self._task):
-                Display().warning(problem)
+                show_warning(problem)
             # The role reads the cluster.
             return {}
         note_pending(report, self.variables, can_connect=playbook == "verify")

@@ -13,7 +13,6 @@ from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
-from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
@@ -21,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import (
     ignored_pattern,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import escaping, show_warning
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import READS_THROUGH_PODS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import PLAYBOOK, resolve
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
@@ -34,6 +34,7 @@ class ActionModule(ActionBase):
 
     _requires_connection = False
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return the report."""
         super().run(tmp, task_vars)
@@ -47,7 +48,7 @@ class ActionModule(ActionBase):
             check_playbook_values(variables)
         problem = ignored_pattern(variables, self._task)
         if problem:
-            Display().warning(problem)
+            show_warning(problem)
         # A merge has none of these.
         arguments = {"survey": "", "publish": False, "audit": True, **self._task.args}
         arguments.update({option: resolve(variables, f"nodenet_{option}") for option in ("ignore", "fail_on")})

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import shown_as_skipped
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import escaping
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.store import SurveyFiles
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.connection import use_pod
@@ -21,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.
 class ActionModule(ActionBase):
     """Run ``connection_probe`` if the host has a request. An error is a result, and the task does not fail."""
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Keep the response for the next task."""
         super().run(tmp, task_vars)

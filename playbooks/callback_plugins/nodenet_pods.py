@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import show_warning
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.access import (
     ACCESS,
     INVENTORY,
@@ -51,7 +52,7 @@ class CallbackModule(CallbackBase):
         manager = play.get_variable_manager()
         for host in manager._inventory.get_hosts(play.hosts)[:1]:
             if manager.get_vars(play=play, host=host).get(ACCESS) not in (None, INVENTORY, NO_ACCESS):
-                self._display.warning(NOT_THROUGH_PODS)
+                show_warning(NOT_THROUGH_PODS)
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
         """Delete the pods of a play that has failed."""

@@ -42,6 +42,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.runni
     add_last_statistics,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import show_warning
 
 DOCUMENTATION = r"""
 name: nodenet_report
@@ -166,7 +167,7 @@ class CallbackModule(CallbackBase):
                 write_interrupted_report(snapshot)
                 self._report = output.take_report()
             except (AnsibleError, OSError) as error:
-                self._display.warning(printable(f"the report of the finished nodes cannot be written: {error}"))
+                show_warning(f"the report of the finished nodes cannot be written: {error}")
         # The reader of a pipe may have ended by the same signal.
         with suppress(OSError):
             self._print(last)

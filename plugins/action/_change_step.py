@@ -11,7 +11,6 @@ from functools import cached_property
 from typing import Any
 
 from ..module_utils.expectations.trials.records import TrialPhase
-from ..module_utils.messages import printable
 from ..modules._change_step import DOCUMENTATION
 from ..plugin_utils.change.journal.entries import JournalStep
 from ..plugin_utils.change.journal.records import CheckPassed
@@ -119,7 +118,7 @@ class ActionModule(Step):
 
     def _find_node(self) -> dict[str, Any]:
         if is_left_out(self, self.variables.with_defaults(), {}):
-            return {"is_node": False, "warnings": [printable(f"{self.host}: {NO_NODE}")]}
+            return {"is_node": False, "warnings": [f"{self.host}: {NO_NODE}"]}
         return {"is_node": True}
 
     def _look(self) -> dict[str, Any]:

@@ -11,7 +11,6 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible.utils.display import Display
 
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kinds import kinds_read
@@ -23,6 +22,7 @@ from ..plugin_utils.common.cluster.pod_names import beside_snapshot, read_pod_na
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
 from ..plugin_utils.common.files import file_errors
 from ..plugin_utils.common.report.output import show
+from ..plugin_utils.common.terminal import escaping, show_warning
 from ..plugin_utils.diagnose.audit.collect import objects_to_collect, write_archive
 from ..plugin_utils.diagnose.workloads.store import stored_objects
 
@@ -32,6 +32,7 @@ class ActionModule(ActionBase):
 
     _requires_connection = False
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Write the archive and return the module's result."""
         super().run(tmp, task_vars)
@@ -64,5 +65,5 @@ class ActionModule(ActionBase):
         try:
             return read_api(**{"page_size": 500, "timeout": 60, **source["api"], "kinds": ["Pod"]}, warnings=[])[1]
         except ClusterFileError as error:
-            Display().warning(f"{error}. In this archive, explain knows only the pods that are endpoints")
+            show_warning(f"{error}. In this archive, explain knows only the pods that are endpoints")
             return []

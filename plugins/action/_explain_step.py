@@ -38,6 +38,7 @@ from ..plugin_utils.common.runtime.python import run_on_node
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.vault import use_vault_passwords
 from ..plugin_utils.common.selection.host_pattern import ignored_pattern
+from ..plugin_utils.common.terminal import escaping, show_warning
 from ..plugin_utils.common.variables.access import wants_pod
 from ..plugin_utils.common.variables.kubespray import kubespray_node_name
 from ..plugin_utils.common.variables.option_variables import replacing_options
@@ -69,6 +70,7 @@ _VARIABLES = {option: f"nodenet_{option}" for option in ("frontend", "via", "con
 class ActionModule(ActionBase):
     """Start a question, read and trace a node for it, or give the answer."""
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Do the step and return the module's result."""
         super().run(tmp, task_vars)
@@ -119,7 +121,7 @@ class ActionModule(ActionBase):
         wants_pod(variables.get)
         problem = ignored_pattern(variables, self._task)
         if problem:
-            Display().warning(problem)
+            show_warning(problem)
         saves, connect = options["saves"], options["connect"]
         if not 0 <= options["watch"] <= _LONGEST_WATCH:
             raise ValueError(f"watch: {options['watch']} is not a number of seconds from 0 to {_LONGEST_WATCH}")

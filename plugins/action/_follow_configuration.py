@@ -11,7 +11,6 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible.utils.display import Display
 
 from ..filter._api_access import api_access
 from ..module_utils.agent.follow.options import parse_options, split_address
@@ -23,6 +22,7 @@ from ..modules._follow_configuration import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.rights import write_rights
 from ..plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
+from ..plugin_utils.common.terminal import escaping, show_warning
 from ..plugin_utils.common.variables.settings import Variables
 
 #: File names on the node, by their content.
@@ -37,14 +37,13 @@ _NO_TOKEN = (f"{_SUBJECT}: follow_token is not set, and nodes never get the cred
              "a token that can only read, or run the playbook metal.nodenet.follow, which creates one. Both replace "
              "the credentials that a node has")
 
-display = Display()
-
 
 class ActionModule(ActionBase):
     """Check the options and credentials of the role follow, and return the configuration of a node."""
 
     _requires_connection = False
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return the module's result."""
         super().run(tmp, task_vars)
@@ -57,7 +56,7 @@ class ActionModule(ActionBase):
         _check(content)
         variables = Variables.of_task(self, task_vars)
         if variables.read("nodenet_select"):
-            display.warning(IGNORED_BY_FOLLOW)
+            show_warning(IGNORED_BY_FOLLOW)
         is_future_token = self._task.check_mode and options["token"] == _FUTURE_TOKEN
         if options["check_credentials"] and not is_future_token:
             _warn_about_rights(access)
@@ -93,8 +92,8 @@ def _warn_about_rights(access: Mapping[str, str]) -> None:
         if error.status == 401:
             raise AnsibleActionFail(f"{_SUBJECT}: the API server refuses the credentials in follow_token: {error}. "
                                     "The node keeps those that it has") from None
-        display.warning(f"The rights of the credentials in follow_token could not be checked: {error}. {advice}")
+        show_warning(f"The rights of the credentials in follow_token could not be checked: {error}. {advice}")
         return
     if rights:
-        display.warning("The credentials in follow_token CAN WRITE TO THE CLUSTER, for example: "
-                        f"{', '.join(rights[:3])}. Every node gets them, so root on one node can do the same. {advice}")
+        show_warning("The credentials in follow_token CAN WRITE TO THE CLUSTER, for example: "
+                     f"{', '.join(rights[:3])}. Every node gets them, so root on one node can do the same. {advice}")

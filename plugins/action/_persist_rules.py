@@ -12,11 +12,13 @@ from ansible.plugins.action import ActionBase
 from ..module_utils.commands.module_exit import WARNINGS
 from ..plugin_utils.common.runtime.private_names import remove_sent_files
 from ..plugin_utils.common.runtime.python import run_on_node
+from ..plugin_utils.common.terminal import escaping
 
 
 class ActionModule(ActionBase):
     """Run the module from the archive of the code."""
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         super().run(tmp, task_vars)

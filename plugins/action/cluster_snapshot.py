@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_dict
 from ansible.plugins.action import ActionBase
-from ansible.utils.display import Display
 
 from ..module_utils.cluster.calico_locks import in_one_group
 from ..module_utils.cluster.corrections import correction_items
@@ -43,6 +42,7 @@ from ..plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
 from ..plugin_utils.common.cluster.time_limit import TimeLimit
 from ..plugin_utils.common.files import file_errors, sha256_in_name
+from ..plugin_utils.common.terminal import escaping, show_warning
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 
 if TYPE_CHECKING:
@@ -51,7 +51,6 @@ if TYPE_CHECKING:
 
 _SOURCES = ("file", "objects", "api")
 
-display = Display()
 
 
 class ActionModule(ActionBase):
@@ -65,6 +64,7 @@ class ActionModule(ActionBase):
     #: The playbooks set this if a host has mappings of floating IPs, which are compared with the Pods.
     has_mappings = False
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Create a snapshot and return the module's result."""
         super().run(tmp, task_vars)
@@ -87,7 +87,7 @@ class ActionModule(ActionBase):
         _check_objects(source, items)
         if not listings:
             for message in find_mistakes(items):
-                display.warning(f"{source}: {message}")
+                show_warning(f"{source}: {message}")
         pods, items = self._pod_directory(options, source, items, listings)
         guards, calico, read = Guards(options["audit"]), has_calico(items), {*kinds_read(items), *listings}
         selected = select(items, options["select"])
@@ -100,7 +100,7 @@ class ActionModule(ActionBase):
         unselected, items = items, selected
         overlaps = find_overlaps(read_ranges(items))
         for message in (*overlaps, *guards.notes):
-            display.warning(message)
+            show_warning(message)
         audit = self._audit_input(options, listings)
         if audit and calico:
             items = [*items, *audit.routing_objects()]
@@ -171,7 +171,7 @@ class ActionModule(ActionBase):
             paths = find_on_controller(self, "file", options["file"])
             source, items = ", ".join(paths), load_cluster(paths)
         for message in warnings:
-            display.warning(message)
+            show_warning(message)
         return source, items
 
 

@@ -15,6 +15,7 @@ from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.report.diff import without_hidden_diff
 from ..plugin_utils.common.report.repeats import alike_on_all_nodes
+from ..plugin_utils.common.terminal import escaping
 from ..plugin_utils.common.variables.option_variables import rewrite_messages
 from ..plugin_utils.common.variables.resolver import PLAYBOOK
 from ..plugin_utils.common.variables.settings import Variables, task_options
@@ -24,6 +25,7 @@ from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 class ActionModule(ActionBase):
     """Run the module, and keep track of the guards that it arms."""
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         warn_about_unknown(task_vars or {})

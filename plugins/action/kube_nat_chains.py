@@ -8,11 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible.utils.display import Display
 
 from ..module_utils.agent.last_applied import MODULE_ORDER
 from ..module_utils.commands.internal_options import packed
-from ..module_utils.messages import printable
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.look.connection import server_of
@@ -22,15 +20,15 @@ from ..plugin_utils.common.node.agent import execute_module
 from ..plugin_utils.common.node.membership import NO_NODE, lacks_node, note_host
 from ..plugin_utils.common.node.rule_request import RuleRequests, module_cluster
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
+from ..plugin_utils.common.terminal import escaping, show_warning
 from ..plugin_utils.common.variables.access import NOT_THROUGH_PODS, wants_pod
 from ..plugin_utils.common.variables.settings import Options, Variables
-
-display = Display()
 
 
 class ActionModule(ActionBase):
     """Send the objects of the cluster to the node, and run the module there."""
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = Variables.of_task(self, task_vars)
@@ -53,7 +51,7 @@ class ActionModule(ActionBase):
     def choose_connection(self, variables: Variables, task_vars: dict[str, Any] | None) -> None:
         """Keep the connection of the inventory, because no rules are written through a pod."""
         if wants_pod(variables.get):
-            display.warning(NOT_THROUGH_PODS)
+            show_warning(NOT_THROUGH_PODS)
 
     def _is_left_out(self, options: Options, variables: Variables) -> bool:
         """A task that names its node is meant for this host, also if that has not joined yet."""
@@ -69,7 +67,7 @@ class ActionModule(ActionBase):
             super().run(None, variables)
             if self._is_left_out(options, Variables.of_task(self, variables)):
                 host = variables["inventory_hostname"]
-                return {"changed": False, "is_node": False, "warnings": [printable(f"{host}: {NO_NODE}")],
+                return {"changed": False, "is_node": False, "warnings": [f"{host}: {NO_NODE}"],
                         **shown_as_skipped()}
             cluster = module_cluster(self, Variables.of_task(self, variables), options)
             request = RuleRequests(self).request(options, cluster)

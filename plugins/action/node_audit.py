@@ -55,6 +55,7 @@ from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, 
 from ..plugin_utils.common.runtime.python import run_on_node
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.vault import use_vault_passwords
+from ..plugin_utils.common.terminal import escaping
 from ..plugin_utils.common.variables.option_variables import rewrite_messages
 from ..plugin_utils.common.variables.settings import KUBE_PROXY, Variables
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
@@ -76,6 +77,7 @@ _ARGUMENTS = documented_arguments(DOCUMENTATION)
 class ActionModule(ActionBase):
     """Check the options, audit the node, and take the changes of the cluster into account."""
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         self._variables = Variables.of_task(self, task_vars)

@@ -11,6 +11,7 @@ from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.common.report.diff import without_hidden_diff
 from ..plugin_utils.common.runtime.python import run_on_node
+from ..plugin_utils.common.terminal import escaping
 
 
 class ActionModule(ActionBase):
@@ -18,6 +19,7 @@ class ActionModule(ActionBase):
 
     _supports_async = True
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         super().run(tmp, task_vars)

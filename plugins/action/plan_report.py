@@ -21,6 +21,7 @@ from ..plugin_utils.common.report.groups import ReportError
 from ..plugin_utils.common.report.pending import FINISHED, read_pending
 from ..plugin_utils.common.report.results import results_folder
 from ..plugin_utils.common.report.write import begin_report
+from ..plugin_utils.common.terminal import escaping
 
 ARGUMENTS = documented_arguments(DOCUMENTATION)
 _INTERRUPTED = "the playbook was interrupted before this node was finished"
@@ -31,6 +32,7 @@ class ActionModule(ActionBase):
 
     _requires_connection = False
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Print the table and return the module's result."""
         super().run(tmp, task_vars)

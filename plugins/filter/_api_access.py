@@ -8,11 +8,11 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-from ansible.utils.display import Display
 
 from ..module_utils.cluster.api_client import without_credentials
 from ..module_utils.cluster.file import ClusterFileError
 from ..plugin_utils.common.cluster.kubeconfig import read_context
+from ..plugin_utils.common.terminal import show_warning
 
 
 def api_access(path: str, context: str = "") -> dict[str, str]:
@@ -28,7 +28,7 @@ def api_access(path: str, context: str = "") -> dict[str, str]:
         raise AnsibleFilterError(str(error)) from None
     file, cluster = selected.title, selected.cluster
     if cluster.get("proxy-url"):
-        Display().warning(f"kubeconfig {file}: nodes do not use proxy-url, and connect directly to the API server")
+        show_warning(f"kubeconfig {file}: nodes do not use proxy-url, and connect directly to the API server")
     if cluster.get("insecure-skip-tls-verify") or not str(cluster.get("server")).startswith("https://"):
         raise AnsibleFilterError(f"kubeconfig {file}: cluster {selected.cluster_name}: nodes always verify the server. "
                                  "Use a URL with https:// and set certificate-authority")

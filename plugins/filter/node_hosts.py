@@ -10,11 +10,11 @@ from typing import Any
 
 from ansible import context
 from ansible.errors import AnsibleFilterError
-from ansible.utils.display import Display
 
 from ..plugin_utils.common.runtime.running_playbook import load_callbacks, running_playbook
 from ..plugin_utils.common.selection.host_pattern import pattern_problem
 from ..plugin_utils.common.selection.whole_playbook import selection_problem
+from ..plugin_utils.common.terminal import show_warning
 from ..plugin_utils.common.variables import kubespray
 
 
@@ -33,7 +33,7 @@ def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, require
         if problem and not is_slice:
             raise AnsibleFilterError(f"{problem}. Correct it, or set nodenet_slice: true in a slice of a job")
         if problem:
-            Display().warning(f"{problem}. This is no error, because the run is a slice")
+            show_warning(f"{problem}. This is no error, because the run is a slice")
     return kubespray.node_hosts(groups) if pattern is None else pattern
 
 

@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from ..plugin_utils.common.terminal import show_warning
+
 DOCUMENTATION = r"""
 name: cluster
 short_description: Use the nodes of a Kubernetes cluster as hosts
@@ -237,8 +239,8 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
             raise
         without_ip = [node["name"] for node in nodes if not internal_ip(node)]
         if without_ip:
-            self.display.warning(f"{compact_hosts(without_ip)}: no valid InternalIP, so ansible_host is not set, and "
-                                 "Ansible connects to the name of the node")
+            show_warning(f"{compact_hosts(without_ip)}: no valid InternalIP, so ansible_host is not set, and "
+                         "Ansible connects to the name of the node")
 
     def _add_node(self, node: dict[str, Any]) -> None:
         name = node["name"]

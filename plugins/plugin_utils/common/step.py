@@ -18,6 +18,7 @@ from .report.diff import without_hidden_diff
 from .report.groups import ReportError
 from .runtime.task_result import keep_unmasked
 from .runtime.time_limit import require_limit
+from .terminal import escaping
 from .variables.settings import Variables
 from .variables.unknown_variables import warn_about_unknown
 
@@ -37,6 +38,7 @@ class Step(ActionBase):
     #: Whether each task warns about misspelled variables.
     READS_VARIABLES: ClassVar[bool] = True
 
+    @escaping
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Check the arguments, and return the result of ``step``."""
         super().run(tmp, task_vars)

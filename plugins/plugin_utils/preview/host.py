@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible.utils.display import Display
 
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.commands.preview import PreviewRequest, preview
@@ -36,6 +35,7 @@ from ..common.report.pending import FINISHED
 from ..common.report.results import OUTLOOK, Recorder
 from ..common.runtime.private_names import loader_of, task_of
 from ..common.runtime.vault import use_vault_passwords
+from ..common.terminal import show_warning
 from ..common.variables.access import ACCESS, NO_ACCESS, NOT_THROUGH_PODS, wants_pod
 from ..common.variables.option_variables import rewrite_messages
 from ..common.variables.preview_variables import saves_path
@@ -135,7 +135,7 @@ class _PreviewHost:
         """Return the state of a node that is not accessed, and warnings. Adapt the option ``saves`` to it."""
         saves, has_access = saves_path(self._variables), self._variables.get(ACCESS) != NO_ACCESS
         if has_access and wants_pod(self._variables.get) and not saves:
-            Display().warning(NOT_THROUGH_PODS)
+            show_warning(NOT_THROUGH_PODS)
         if has_access and not saves:
             return None, []
         first = next(iter(modules.values()))

@@ -90,7 +90,7 @@ def window(timeout=None):
 def test_the_default_guard_grows_with_the_waves_and_a_given_one_is_checked(monkeypatch, hosts, timeout, seconds_of_host,
                                                                            guard, warns):
     warnings, batch = [], RunningBatch(["node"] * hosts, 5)
-    monkeypatch.setattr(running_batch, "Display", lambda: SimpleNamespace(warning=warnings.append))
+    monkeypatch.setattr(running_batch, "show_warning", warnings.append)
     batch.warn_if_too_slow(window(timeout), seconds_of_host)
     assert (window(timeout).guard_seconds(batch.waves), bool(warnings)) == (guard, warns)
 

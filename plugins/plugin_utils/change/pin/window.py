@@ -9,10 +9,9 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any
 
-from ansible.utils.display import Display
-
 from ....module_utils.messages import first_names
 from ...common.report.values import first_of
+from ...common.terminal import show_warning
 from ...common.variables.entry_lists import EXPECT
 from ...common.variables.variable_table import VARIABLES
 from ..journal.written import written_so_far
@@ -82,7 +81,7 @@ class Window:
         if not self.plan:
             return ""
         for warning in self.plan.unpinned_protections(host, self.settings.play, self.batches):
-            Display().warning(warning)
+            show_warning(warning)
         weaker = first_of(dict.fromkeys(self.plan.weaker_settings(host, self.settings, self.settings.play.hosts)), ". ")
         return weaker and (f"The window has less protection than the plan has shown. {weaker}{self.about_play(host)}. "
                            f"{written_so_far()}. Use the planned values, or {PLAN_AGAIN}")

@@ -9,8 +9,6 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any
 
-from ansible.utils.display import Display
-
 from ....module_utils.messages import printable
 from ....module_utils.stored.formats import PLAN
 from ...common.cluster.file import load_items
@@ -21,6 +19,7 @@ from ...common.report.output import print_report
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, write_junit, write_page
 from ...common.runtime.awx import is_awx_job, passes_on_statistics
+from ...common.terminal import show_warning
 from ..pin.objects import fixed_part
 from ..pin.pins import stored_pins
 from ..pin.plan_file import write_plan
@@ -121,7 +120,7 @@ def _write_plan(fleet: Fleet, folder: Path, name: str, snapshot: dict[str, Any],
         **plan_data(fleet), **more})
     note_plan(value := value_of_plan(plan))
     if value == TOO_LARGE and passes_on_statistics():
-        Display().warning(INSTEAD)
+        show_warning(INSTEAD)
     write_private(markdown_path, format_markdown(fleet, about, window, preview, name, pin).encode())
     return {"plan_json": json_path, "plan_md": markdown_path, **paths}
 

@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
-from ansible.utils.display import Display
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.reduce import has_calico
@@ -24,6 +23,7 @@ from ...common.cluster.reading import save_node_cluster, save_snapshot
 from ...common.cluster.reduce import ReducedFile
 from ...common.files import once_per_run
 from ...common.report.output import show
+from ...common.terminal import show_warning
 from ...common.variables.references import References
 from ...common.variables.settings import SOURCE_VARIABLES, Variables, role_variables
 from ..look.host_steps import plain
@@ -78,7 +78,7 @@ def read_snapshot(action: Any, variables: Variables, window: Window | None, fold
     if window and window.has_planned_input and window.plan:
         if window.plan.has_snapshot:
             return {"path": window.plan.snapshot, "source": window.plan.snapshot}
-        Display().warning("nodenet_planned_input is ignored, because the hosts of the plan did not share one cluster")
+        show_warning("nodenet_planned_input is ignored, because the hosts of the plan did not share one cluster")
     given = {name: variables.raw[name] for name in (*_SOURCES, _CHECK) if variables.raw.get(name) is not None}
     if not given:
         return {}

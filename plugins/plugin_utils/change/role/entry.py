@@ -19,7 +19,6 @@ from typing import Any
 import ansible.constants as C
 from ansible import context
 from ansible.errors import AnsibleActionFail
-from ansible.utils.display import Display
 
 from ....module_utils.state_dir import DEFAULT_PATH
 from ...common.cluster.reduce import ReducedFile
@@ -30,6 +29,7 @@ from ...common.runtime.private_names import task_of
 from ...common.runtime.templating import as_text
 from ...common.runtime.time_limit import NodeTimeout
 from ...common.selection.tags import CALICO_NAT, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES
+from ...common.terminal import show_warning
 from ...common.variables.access import NOT_THROUGH_PODS, wants_pod
 from ...common.variables.near_misses import refuse_near_misses
 from ...common.variables.preview_variables import preview_variable
@@ -139,7 +139,7 @@ class HostEntry:
         if context.CLIARGS.get("check") or self.request.plan_name:
             return fail_on
         if fail_on and not self.is_check:
-            Display().warning(f"nodenet_fail_on: {CHANGES} fails only a review, and has no effect on this run")
+            show_warning(f"nodenet_fail_on: {CHANGES} fails only a review, and has no effect on this run")
         return []
 
     @cached_property
@@ -220,7 +220,7 @@ class HostEntry:
         if self.request.plan_name and not self.modules:
             raise ValueError("there is nothing to plan, because all modules are switched off")
         if wants_pod(variables.get):
-            Display().warning(NOT_THROUGH_PODS)
+            show_warning(NOT_THROUGH_PODS)
         warn_about_unused_entries(variables)
 
     def _snapshot(self, window: Window, occasion: str) -> Mapping[str, Any]:
@@ -247,7 +247,7 @@ class HostEntry:
     def _warn_about_cluster(self, file: ReducedFile | None, is_checked: bool) -> None:
         facts = ClusterFacts.of(file)
         for message in () if is_checked else facts.overlaps:
-            Display().warning(message)
+            show_warning(message)
 
     def _use_of_node(self) -> int | None:
         """Return how often the command has used the role ``node`` on the host, with this use; None in another role."""

@@ -18,7 +18,6 @@ from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleE
 from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.messages import printable
 from ...common.cluster.selection import IGNORED_BY_FOLLOW
 from ...common.files import once_per_run
 from ...common.node.membership import NO_NODE
@@ -29,6 +28,7 @@ from ...common.runtime.task_result import shown_as_skipped
 from ...common.runtime.time_limit import TIMED_OUT, set_timeout
 from ...common.selection.host_pattern import count_beyond_limit
 from ...common.step import INPUT_ERRORS
+from ...common.terminal import show_warning
 from ...common.variables.settings import KUBE_PROXY, Variables
 from ..journal.entries import JournalStep, all_entries, enter
 from ..journal.outcomes import SKIPPED, Outcome
@@ -199,7 +199,7 @@ class HostLook:
         if self.record.command:
             enter(Done(Outcome(SKIPPED, NO_NODE)), self._host)
         has_report = self._entry.has_rules and self._entry.modules if self._is_check else self.record.command
-        return shown_as_skipped() if has_report else {"warnings": [printable(f"{self._host}: {NO_NODE}")]}
+        return shown_as_skipped() if has_report else {"warnings": [f"{self._host}: {NO_NODE}"]}
 
     def _read_node(self, modules: NodeModules) -> tuple[dict[str, Any], dict[str, Any]]:
         """Fill the record. Return the results of the package manager's check and of ``_clear_the_way``."""
@@ -234,12 +234,12 @@ class HostLook:
 
     def _warn_about_selection(self, results: dict[str, dict[str, Any]]) -> None:
         if self._variables.raw.get("nodenet_select") and any(result.get("followed") for result in results.values()):
-            Display().warning(IGNORED_BY_FOLLOW)
+            show_warning(IGNORED_BY_FOLLOW)
 
     def _result_without_work(self, results: dict[str, dict[str, Any]], done: dict[str, Any]) -> dict[str, Any]:
         """No summary follows for such a host, so the task shows its warnings. ``done``: from ``_clear_the_way``."""
         shown = task_result(self._host, results)
-        of_entries = [printable(f"{self._host}: {text}") for text in self.record.effect_warnings]
+        of_entries = [f"{self._host}: {text}" for text in self.record.effect_warnings]
         return {**shown, **done, "warnings": [*done.get("warnings", ()), *shown.get("warnings", ()), *of_entries]}
 
     def _clear_the_way(self, modules: NodeModules) -> dict[str, Any]:
@@ -349,7 +349,7 @@ class HostLook:
         if self._is_check or not (can_refuse and (strategy or has_serial)):
             return
         if self._host not in ReviewStore.read().passed(self._request.kind):
-            Display().warning(
+            show_warning(
                 f"With {f'the strategy {strategy}' if strategy else 'serial'}, this run cannot judge the losses of all "
                 "hosts before its first write. It can stop after some hosts have changed, and refuse a floating IP "
                 "that only moves. Check all hosts in a first play, which imports the role "

@@ -10,11 +10,11 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
-from ansible.utils.display import Display
 
 from ...common.node.membership import lacks_node, note_host
 from ...common.node.rule_request import module_cluster
 from ...common.runtime.time_limit import NodeTimeout, set_timeout
+from ...common.terminal import show_warning
 from ...common.variables.kubespray import kubespray_node_name
 from ...common.variables.settings import KUBE_PROXY, Options, Variables, cluster_option
 from .cluster import read_snapshot
@@ -51,7 +51,7 @@ def _gets_nothing_without_modules(action: Any, variables: Variables) -> bool:
         variables, options.values["cluster"] = with_export(action, variables)
         module_cluster(action, variables, options)
     except AnsibleActionFail as error:
-        Display().warning(f"All hosts count as Nodes, because the cluster cannot be read: {error.message}")
+        show_warning(f"All hosts count as Nodes, because the cluster cannot be read: {error.message}")
         return False
     return lacks_node(action, variables, options)
 

@@ -17,9 +17,7 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleError
-from ansible.utils.display import Display
 
-from ....module_utils.messages import printable
 from ....module_utils.reconcile.context import OFFER
 from ...common.cluster.host_nodes import InventoryHost, NodeIndex, node_index
 from ...common.files import once_per_run
@@ -30,6 +28,7 @@ from ...common.runtime.private_names import task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.runtime.time_limit import TIMED_OUT, NodeTimeout, set_timeout
 from ...common.selection.host_pattern import hosts_beyond_limit
+from ...common.terminal import show_warning
 from ...common.variables.settings import KUBE_PROXY, Variables
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostSettings
@@ -88,7 +87,7 @@ def read_offer(action: Any, variables: Variables, host: str) -> dict[str, Any]:
         result = HostSteps(action, variables.raw).command(
             OFFER, {OFFER: {name: str(value) for name, value in options.items() if value}})
     if error := error_of(result):
-        Display().warning(printable(f"{host}: the options of kube-proxy cannot be read: {error}"))
+        show_warning(f"{host}: the options of kube-proxy cannot be read: {error}")
     note_offer(host, result.get(OFFER))
     return {}
 

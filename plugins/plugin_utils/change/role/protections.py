@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible.utils.display import Display
-
+from ...common.terminal import show_warning
 from ...common.variables.settings import Variables, role_variables
 from ..pin.window_settings import GUARD_TIMEOUT, HAS_GUARD, SERIAL, TRIES, WindowSettings
 
@@ -42,8 +41,8 @@ def window_of_use(settings: WindowSettings, variables: Variables, modules: Seque
     if own_guard and not demand:
         return settings.with_values({HAS_GUARD: False})
     if own_guard and settings.values.get(HAS_GUARD):
-        Display().warning(f"{own_guard} is ignored, because with {demand} this run arms its own guard. To use yours, "
-                          f"set {HAS_GUARD}: false")
+        show_warning(f"{own_guard} is ignored, because with {demand} this run arms its own guard. To use yours, "
+                     f"set {HAS_GUARD}: false")
     return settings
 
 
@@ -65,4 +64,4 @@ def check_strategy(settings: WindowSettings, variables: Variables, is_check: boo
         lacking.insert(0, "a guard")
     if lacking:
         start = "A real run would write" if is_check else "This run writes"
-        Display().warning(f"{start} without {' and without '.join(lacking)}, because {cause}. Use the strategy linear")
+        show_warning(f"{start} without {' and without '.join(lacking)}, because {cause}. Use the strategy linear")

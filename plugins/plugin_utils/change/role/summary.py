@@ -12,7 +12,6 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from ansible import context
-from ansible.utils.display import Display
 
 from ...common.host_notes import HostNotes
 from ...common.node.membership import WITHOUT_NODE
@@ -21,6 +20,7 @@ from ...common.report.output import print_report, show_report
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.failed_exit import exit_with_error
 from ...common.runtime.running_playbook import RunState, add_last_statistics
+from ...common.terminal import show_warning
 from ..journal.entries import all_entries, current_entries
 from ..journal.permission import JournalBatch, stop_of, untold_refusal
 from ..journal.result import written_modules
@@ -136,7 +136,7 @@ def _save_as(review: UseReview, folder: str, names: Sequence[str]) -> tuple[list
             return save_review(review, folder, names) if folder else ([], "")
         remove_files(folder, names)
     except OSError as error:
-        Display().warning(f"nodenet_dir: the reports cannot be saved: {error}")
+        show_warning(f"nodenet_dir: the reports cannot be saved: {error}")
         return [], ""
     return [f"No plan can describe this playbook, so none is saved: {review.conflict}"], ""
 

@@ -6,10 +6,9 @@
 from __future__ import annotations
 
 from ansible.errors import AnsibleActionFail
-from ansible.utils.display import Display
 
-from ....module_utils.messages import printable
 from ...common.report.values import first_of
+from ...common.terminal import show_warning
 from ..judge.verdict import Ruling, Verdict, judge
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError, compare_input, node_plan, refuse_obstacles, step_errors
@@ -64,4 +63,4 @@ def _warn_about_new_harms(host: str, verdict: Verdict, earlier: Verdict) -> None
     shown = set(harm_texts(earlier.harms))
     reported = [harm for harm in verdict.harms if harm.ruling == Ruling.REPORTED]
     if texts := first_of((text for text in harm_texts(reported) if text not in shown), "; "):
-        Display().warning(printable(f"{host}: its changes differ from those in the summary. They now include: {texts}"))
+        show_warning(f"{host}: its changes differ from those in the summary. They now include: {texts}")

@@ -13,7 +13,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleError
-from ansible.utils.display import Display
 
 from ....module_utils.agent.commit_confirm.writes import RULES
 from ....module_utils.agent.last_applied import MODULE_ORDER
@@ -23,6 +22,7 @@ from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.runtime.private_names import connection_of, hide_source, task_of
 from ...common.runtime.task_result import shown_as_skipped
+from ...common.terminal import show_warning
 from ..journal import records
 from ..journal.entries import JournalStep, current_entries, enter
 from ..journal.permission import JournalBatch, why_not
@@ -88,8 +88,8 @@ def _note_run(folder: str, run_id: str, host: str) -> None:
     try:
         runs.save_last_run(folder, run_id, host)
     except OSError as problem:
-        Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: {problem.strerror}. A rollback with "
-                          "--limit must name it in nodenet_rollback_run")
+        show_warning(f"nodenet_dir: the run cannot be noted in {folder}: {problem.strerror}. A rollback with "
+                     "--limit must name it in nodenet_rollback_run")
 
 
 def write_in_batch(modules: NodeModules) -> dict[str, Any]:

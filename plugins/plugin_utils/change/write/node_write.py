@@ -14,14 +14,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
-from ansible.utils.display import Display
 
 from ....module_utils.agent.installed_agent import AGENT_OUTDATED
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.commands.module_exit import WARNINGS
-from ....module_utils.messages import printable
 from ...common.node.agent import agent_arguments
 from ...common.report.results import error_of
+from ...common.terminal import show_warning
 from ...common.variables.settings import Options
 from ..journal import outcomes
 from ..journal.entries import enter
@@ -191,7 +190,7 @@ class NodeWrite:
         """Return the result of the task."""
         host = self._modules.host
         for warning in self.results.get(GUARD, {}).get(WARNINGS) or ():
-            Display().warning(printable(f"{host}: {warning}"))
+            show_warning(f"{host}: {warning}")
         shown = task_result(host, {step: result for step, result in self.results.items() if step != GUARD})
         if self.failure:
             # Ansible prints the whole result of a failed task.

@@ -13,11 +13,9 @@ import json
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible.utils.display import Display
-
-from ....module_utils.messages import printable
 from ...common.report.host_ranges import compact_hosts
 from ...common.runtime.running_playbook import running_play_id
+from ...common.terminal import show_warning
 from ..journal.entries import current_entries, enter
 from ..journal.permission import JournalBatch
 from ..journal.records import BatchBegun, JournalRecord
@@ -73,7 +71,7 @@ class RunningBatch(NamedTuple):
         else:
             text += (f" for a batch of {len(self.hosts)} nodes, which takes {self.waves} turns with "
                      f"{counted_as(self.forks, 'fork', 'forks')}. Raise it or --forks, lower {SERIAL}, or remove it")
-        Display().warning(f"{text}. A node that is not confirmed in time is rolled back")
+        show_warning(f"{text}. A node that is not confirmed in time is rolled back")
 
 
 def running_batch() -> JournalBatch:
@@ -105,8 +103,8 @@ def batches_of(hosts: Sequence[str], records: Mapping[str, HostChanges], moves: 
     """Return the result of ``plan_batches``, and warn if it cannot keep a size that the user has set."""
     batches = plan_batches(hosts, records, moves, limits, written)
     for batch in oversized_batches(batches, limits, written):
-        Display().warning(printable(f"{SERIAL}: {compact_hosts(batch)} are written in one batch, because a floating IP "
-                                    "moves between them. It would be down between two batches"))
+        show_warning(f"{SERIAL}: {compact_hosts(batch)} are written in one batch, because a floating IP "
+                     "moves between them. It would be down between two batches")
     return batches
 
 

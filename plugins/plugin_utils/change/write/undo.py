@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.commands.module_exit import WARNINGS
-from ....module_utils.messages import printable
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
 from ...common.runtime.time_limit import TIMED_OUT
@@ -59,7 +58,7 @@ def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, 
                     result.get("not_restored") or (), bool(result.get("rules_left")), result.get("reason") or ""),
           modules.host)
     return {"changed": bool(result.get("changed")), "diff": result.get("diff", []),
-            "warnings": [printable(f"{modules.host}: {text}") for text in result.get(WARNINGS) or ()]}
+            "warnings": [f"{modules.host}: {text}" for text in result.get(WARNINGS) or ()]}
 
 
 def roll_back_run(modules: NodeModules, arguments: Mapping[str, Any]) -> NodeWrite:

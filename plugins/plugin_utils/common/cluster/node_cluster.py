@@ -11,10 +11,10 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
-from ansible.utils.display import Display
 
 from ....module_utils.cluster.file import ClusterFileError
 from ..files import sha256_in_name
+from ..terminal import show_warning
 from ..variables.host_variables import variables_by_host
 from ..variables.settings import Variables, cluster_paths
 from .sources import find_on_controller
@@ -42,8 +42,8 @@ def warn_if_replaced(variables: Variables, source: Mapping[str, Any]) -> None:
     if not paths or sorted(paths) == sorted(files) or any(map(sha256_in_name, [*paths, *files])):
         return
     name = next((name for name in _OTHER_SOURCES if variables.raw.get(name) is not None), "the inventory plugin")
-    Display().warning(f"node_cluster: {', '.join(paths)} is ignored, because this run reads the cluster of "
-                      f"{name}. Remove one of the two")
+    show_warning(f"node_cluster: {', '.join(paths)} is ignored, because this run reads the cluster of "
+                 f"{name}. Remove one of the two")
 
 
 def _files(variables: Variables) -> list[str]:

@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
-from ansible.utils.display import Display
 
 from ..runtime.inner_action import load_action
+from ..terminal import show_warning
 from ..variables.blank_variables import blanks_in_cluster
 from ..variables.entry_lists import parts_of
 from ..variables.host_variables import variables_by_host
@@ -54,8 +54,8 @@ def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str,
     paths = shared_files(action, variables)
     if not paths:
         if variables.raw.get("nodenet_select"):
-            Display().warning("nodenet_select is ignored, because the hosts do not share one cluster. Set "
-                              "nodenet_cluster_file, or the same node_cluster for all hosts")
+            show_warning("nodenet_select is ignored, because the hosts do not share one cluster. Set "
+                         "nodenet_cluster_file, or the same node_cluster for all hosts")
         return {}
     source = cluster_source({"file": paths, "select": given_value("nodenet_select", variables.read("nodenet_select"))})
     snapshot = save_snapshot(action, variables, {**source, "allow_empty": True, **arguments},

@@ -13,7 +13,6 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 import yaml
-from ansible.utils.display import Display
 
 from ....module_utils.cluster.corrections import correction_items
 from ....module_utils.cluster.file import ClusterFileError
@@ -25,6 +24,7 @@ from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import one_line
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
 from ..runtime.vault import decrypted_path
+from ..terminal import show_warning
 from .export_versions import note_versions
 from .file import no_garbage_collection
 from .pod_names import beside_snapshot, pod_names, read_pod_names, write_pod_names
@@ -108,7 +108,7 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
     with no_garbage_collection():
         items = load_cluster(sources)
         for warning in find_mistakes(items):
-            Display().warning(f"cluster: {source}: {warning}")
+            show_warning(f"cluster: {source}: {warning}")
         reduced = [*reduce_objects(items), *correction_items(items)]
         data = compress(f"cluster: {source}", with_markers(reduced, kinds_read(items)))
     write_private(target, data)

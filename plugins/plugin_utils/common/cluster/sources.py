@@ -13,7 +13,6 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
-from ansible.utils.display import Display
 
 from ....module_utils.cluster.calico_locks import in_one_group
 from ....module_utils.cluster.file import ClusterFileError, decompress, list_items, object_identity, read_file
@@ -28,6 +27,7 @@ from ..bundles.contents import Member, files_below, has_members, members_of
 from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
 from ..runtime.private_names import find_file, loader_of
 from ..runtime.vault import decrypted, use_vault_passwords
+from ..terminal import show_warning
 from .compared_fields import agreeing_fields
 from .file import load_items, no_garbage_collection, parse_documents
 from .selection import title
@@ -81,7 +81,7 @@ def load_cluster(paths: Sequence[str], warn: Callable[[str], None] | None = None
         return in_one_group(with_proxy_config(items), warnings)
     finally:
         for text in warnings:
-            (warn or Display().warning)(text)
+            (warn or show_warning)(text)
 
 
 def objects_in(members: Sequence[Member], warnings: list[str]) -> list[Any]:

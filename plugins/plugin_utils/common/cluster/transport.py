@@ -15,12 +15,11 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode, urljoin, urlsplit
 
-from ansible.utils.display import Display
-
 from ....module_utils.cluster.api_client import without_credentials
 from ....module_utils.cluster.api_error import ApiError
 from ....module_utils.cluster.file import ClusterFileError
 from ..libraries import controller_package
+from ..terminal import show_warning
 from .api_options import ApiOptions
 from .connector import Connector, Credentials
 from .login import Login
@@ -286,7 +285,7 @@ def connected(api: Mapping[str, Any], limit: TimeLimit | None = None,
     options = ApiOptions(api)
     # A background process has no console. The task that has read the cluster before it has warned.
     if options.warning and limit:
-        Display().warning(options.warning)
+        show_warning(options.warning)
     limit = limit or TimeLimit(api, is_for_process=True)
     connector, login = Connector(options), Login(options, limit.timeout)
     login.credentials()

@@ -20,11 +20,10 @@ from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail
-from ansible.utils.display import Display
 
-from ....module_utils.messages import printable
 from ..host_notes import HostNotes
 from ..node.running_guards import RUNNING_GUARDS, Patience
+from ..terminal import show_warning
 from ..variables.resolver import given_value
 from ..variables.settings import Variables
 from .hooks import missing_hook
@@ -148,7 +147,7 @@ class _TimeLimit:
             message = self._reason
             TIMED_OUT.add(key, message)
             # Loops and no_log hide the message of a task.
-            Display().warning(printable(f"{self._target}: {message}"))
+            show_warning(f"{self._target}: {message}")
         # Otherwise Ansible tries to remove this directory, which replaces the result of the task by another error.
         self._connection._shell.tmpdir = None
         raise AnsibleActionFail(message)

@@ -16,7 +16,6 @@ from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, is_blank
@@ -29,6 +28,7 @@ from ....module_utils.state_dir import DEFAULT_PATH
 from ..arguments import given_arguments, given_options
 from ..runtime.private_names import task_of, templar_of
 from ..runtime.templating import as_text, evaluate, with_variables
+from ..terminal import show_warning
 from ..typed_text import typed_list
 from .blank_variables import blanks_in, is_role_default
 from .entry_lists import EXPECT, SEPARATOR, join_entries, parts_of
@@ -418,5 +418,5 @@ def _warn_about_state_dirs(module: str, variables: Variables) -> None:
     for name, harmless in ((role_variables(module)["state_dir"], shared), ("persistence_state_dir", DEFAULT_PATH)):
         path = variables.get(name)
         if path not in (None, shared, harmless) and name not in variables.extra:
-            Display().warning(f"{name}: {path} is ignored, because modules, guard and node agent must share one "
-                              "directory. Set node_state_dir instead")
+            show_warning(f"{name}: {path} is ignored, because modules, guard and node agent must share one "
+                         "directory. Set node_state_dir instead")

@@ -12,10 +12,10 @@ from functools import cache
 from typing import Any
 
 from ansible.module_utils.common.yaml import yaml_load
-from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ..files import COLLECTION
+from ..terminal import show_warning
 from .entry_lists import SEPARATOR, WITH_SUFFIX, is_part
 from .host_variables import PREFIXES
 from .protections import PROTECTING
@@ -95,7 +95,7 @@ def warn_about_unknown(values: Mapping[str, Any]) -> None:
     """Print a warning for each misspelled variable of a task. Ansible prints equal warnings only once."""
     for name, meant in without_used(dict(misspelled(values)), values).items():
         consequence = " Such a name stops a review or a write" if meant in PROTECTING else ""
-        Display().warning(describe_misspelled(name, meant) + consequence)
+        show_warning(describe_misspelled(name, meant) + consequence)
 
 
 @cache

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleError
-from ansible.utils.display import Display
 
 from ....module_utils.messages import first_names
+from ..terminal import show_warning
 from .host_variables import variables_by_host
 from .protections import would_protect
 from .settings import Variables
@@ -42,7 +42,7 @@ def check_unloaded(variables: Variables, loader: Any, refuses: bool = False) -> 
     """Warn about each file. With ``refuses``, raise ``ValueError`` if one would have protected the window."""
     unloaded = _find_unloaded(variables, loader) if is_our_playbook(variables.raw.get("playbook_dir")) else []
     for text in _by_file(unloaded):
-        Display().warning(f"{text}, but this run does not use that. {_ADVICE}")
+        show_warning(f"{text}, but this run does not use that. {_ADVICE}")
     protections = [variable for variable in unloaded if variable.is_protection]
     if refuses and protections:
         raise ValueError(f"{'; '.join(_by_file(protections))}. That would protect this window, but {_ADVICE}. No node "
@@ -108,8 +108,8 @@ def _our_variables(loader: Any, path: str) -> dict[str, Any]:
         content = loader.load_from_file(path, unsafe=True)
     except (AnsibleError, OSError):
         # The error could quote a secret.
-        Display().warning(f"{path} is not valid YAML or cannot be decrypted. If it has variables of metal.nodenet, "
-                          f"this run does not use them. {_ADVICE}")
+        show_warning(f"{path} is not valid YAML or cannot be decrypted. If it has variables of metal.nodenet, "
+                     f"this run does not use them. {_ADVICE}")
         return {}
     if not isinstance(content, Mapping):
         return {}

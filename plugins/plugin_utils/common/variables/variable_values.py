@@ -13,12 +13,12 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible.utils.display import Display
 
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.messages import first_names
 from ....module_utils.option_table import is_set
 from ..arguments import given_arguments
+from ..terminal import show_warning
 from .blank_variables import is_role_default
 from .entry_lists import ENTRY_LISTS, parts_of
 from .host_variables import variables_by_host
@@ -82,8 +82,8 @@ def warn_about_unused_entries(variables: Variables) -> None:
     names = [name for base in _CALICO_ENTRIES for name in (base, *parts_of(base, variables.raw))
              if variables.raw.get(name)]
     if names and (is_role_default(switch, variables.raw.get(switch)) or variables.read(switch) is None):
-        Display().warning(f"{first_names(names)}: these entries are ignored, because {switch} is not set. Set it to "
-                          "true to write their rules, or to false to leave them out without this warning")
+        show_warning(f"{first_names(names)}: these entries are ignored, because {switch} is not set. Set it to "
+                     "true to write their rules, or to false to leave them out without this warning")
 
 
 class _Check:
@@ -107,7 +107,7 @@ class _Check:
                 raise
             given_value(name, value)
             if warning := blank_warning(name, value):
-                Display().warning(warning)
+                show_warning(warning)
 
     def values(self, variables: Variables, specs: _Specs) -> None:
         """Check those of the variables that are set."""

@@ -9,9 +9,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 import ansible.constants as C
-from ansible.utils.display import Display
 
-from ....module_utils.messages import printable
+from ...common.terminal import show_warning
 from ..background.client import BackgroundError, Remote
 from .keeper import Keeper
 from .model import PodError, Settings
@@ -41,7 +40,7 @@ def delete_pods() -> None:
     except BackgroundError as error:
         warnings = [f"{error}. {_LEFT}"]
     for warning in warnings:
-        Display().warning(printable(f"nodenet_access: {warning}"))
+        show_warning(f"nodenet_access: {warning}")
 
 
 def _keeper() -> Remote:

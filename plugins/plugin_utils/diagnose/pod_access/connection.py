@@ -16,10 +16,10 @@ from typing import Any
 from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.connection import ConnectionBase
 from ansible.plugins.loader import get_shell_plugin
-from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
 from ...common.runtime.time_limit import limit_connection
+from ...common.terminal import show_warning
 from ...common.variables.access import ACCESS, NOT_THROUGH_PODS, READS_THROUGH_PODS, audits_saves, wants_pod
 from ...common.variables.settings import Variables
 from .client import RUN, START, ask
@@ -85,7 +85,7 @@ def use_pod(action: Any, variables: Variables, task_vars: Any, node: str = "") -
     if not wants_pod(value):
         return False
     if READS_THROUGH_PODS not in variables.raw:
-        Display().warning(NOT_THROUGH_PODS)
+        show_warning(NOT_THROUGH_PODS)
         return False
     target = target_of(value, node)
     if node:

@@ -68,7 +68,7 @@ def test_a_cluster_file_is_checked_before_it_is_reduced(nft_node, tmp_path, monk
     path, shown = tmp_path / "cluster.json", []
     path.write_text(json.dumps({"kind": "List", "items": MISSPELLED}))
     assert "spec.externalIps" in warnings_of(nft_node.module(state="rendered", cluster=str(path), remote_src=True))
-    monkeypatch.setattr(reduce.Display(), "warning", shown.append)
+    monkeypatch.setattr(reduce, "show_warning", shown.append)
     reduce.reduce_files([str(path)], str(tmp_path), print)
     assert shown == [f"cluster: {path}: Service default/web: spec.externalIps is ignored. Did you mean "
                      "spec.externalIPs?"]
