@@ -52,7 +52,6 @@ if TYPE_CHECKING:
 _SOURCES = ("file", "objects", "api")
 
 
-
 class ActionModule(ActionBase):
     """Read a cluster, check it, and write a snapshot if all checks succeed."""
 

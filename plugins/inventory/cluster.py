@@ -5,8 +5,6 @@
 
 from __future__ import annotations
 
-from ..plugin_utils.common.terminal import show_warning
-
 DOCUMENTATION = r"""
 name: cluster
 short_description: Use the nodes of a Kubernetes cluster as hosts
@@ -139,6 +137,7 @@ from ..plugin_utils.common.cluster.sources import load_cluster
 from ..plugin_utils.common.report.host_ranges import compact_hosts
 from ..plugin_utils.common.runtime.templating import as_text, typed_result
 from ..plugin_utils.common.runtime.vault import use_vault_passwords
+from ..plugin_utils.common.terminal import show_warning
 from ..plugin_utils.common.variables.access import ACCESS, NO_ACCESS
 
 #: The group of all nodes.
