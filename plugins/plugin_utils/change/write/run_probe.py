@@ -16,7 +16,7 @@ from ansible.errors import AnsibleConnectionFailure
 
 from ....module_utils.messages import one_line
 from ...common.report.results import error_of
-from ...common.runtime.private_names import remove_sent_files, task_of
+from ...common.runtime.private_names import accepting_any_bytes, remove_sent_files, task_of
 from ...common.runtime.python import run_on_node
 from ..pin.probes import KINDS, ProbeCall, call_of
 
@@ -43,7 +43,8 @@ def _repeat(action: Any, task_vars: Mapping[str, Any], call: ProbeCall) -> dict[
         if attempt:
             time.sleep(call.delay)
         try:
-            result = run_on_node(action, call.module, call.arguments, task_vars)
+            with accepting_any_bytes(action):
+                result = run_on_node(action, call.module, call.arguments, task_vars)
         finally:
             remove_sent_files(action)
         # The module command reports a failure only by its return code.

@@ -5,9 +5,15 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from ansible.utils.display import Display
+
+#: An escape sequence of JSON. The group has a surrogate that is not part of a pair.
+_JSON_ESCAPE = re.compile(r"\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f]..)|.)")
 
 
 def task_of(action: Any) -> Any:
@@ -89,3 +95,20 @@ def display_lock() -> Any:
 def ciphertext_of(value: Any) -> Any:
     """Return the encrypted form of a vault value; None for any other value."""
     return getattr(value, "_ciphertext", None)
+
+
+@contextmanager
+def accepting_any_bytes(action: Any) -> Iterator[None]:
+    """Replace the bytes that are not UTF-8 in the results of modules. Ansible would refuse the whole result."""
+    execute = action._low_level_execute_command
+
+    def execute_and_replace(*arguments: Any, **options: Any) -> dict[str, Any]:
+        done = execute(*arguments, **options)
+        text = _JSON_ESCAPE.sub(lambda escape: r"\ufffd" if escape[1] else escape[0], done["stdout"])
+        return {**done, "stdout": text.encode(errors="replace").decode()}
+
+    action._low_level_execute_command = execute_and_replace
+    try:
+        yield
+    finally:
+        action._low_level_execute_command = execute

@@ -86,6 +86,19 @@ def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, sourc
 
 
 @pytest.mark.play
+@pytest.mark.parametrize("code", [pytest.param(0, marks=pytest.mark.ci), 3])
+def test_the_exit_code_of_a_probe_decides_whatever_it_prints(site, code):
+    site.services["db"].endpoints = list(SPARE.values())
+    script = rf"printf 'B\374ro \360\237\222\200' | tee /dev/stderr; exit {code}"
+    site.set([], nodenet_probes=[{"name": "page", "command": ["sh", "-c", script], "retries": 0}])
+    run = site.run("role", "--limit", "node1")
+    if code:
+        run.failed("page: non-zero return code 3: B\ufffdro \U0001f480")
+    else:
+        assert "1 node: 1 changed" in run.ok().flat
+
+
+@pytest.mark.play
 @pytest.mark.ci
 def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site):
     before = site.fleet.saves()
