@@ -21,7 +21,7 @@ from ..netfilter.kernel.backend import IptablesTools
 from ..netfilter.kernel.iptables import BACKENDS, LEGACY, NFT, base_name
 from ..netfilter.model import FAMILIES, CurrentSet
 from ..netfilter.nftables.model import NFT_FAMILIES
-from ..netfilter.rules.save_format import Dump
+from ..netfilter.rules.save_format import Dump, native_table_in
 from ..netfilter.saved.commands import ListCommand, commands_in
 from ..netfilter.saved.ip_json import SavedListing
 from ..netfilter.saved.iptables import read_iptables
@@ -58,6 +58,8 @@ class SavedState(NodeState):
                        if suffix != UNKNOWN}
         #: For each saved ``nft list``, whether it has listed all tables.
         self._nft_is_whole: list[bool] = []
+        #: The suffixes of the files in which iptables-save only says that it cannot show the tables.
+        self._only_native: set[str] = set()
         self._warn_about_names()
         self._unknown = ""
         if UNKNOWN in files:
@@ -159,12 +161,12 @@ class SavedState(NodeState):
         suffixes = {"": plain, **{backend: f"{base_name(family)}-{backend}-save" for backend in BACKENDS}}
         for backend, suffix in suffixes.items():
             found += [SavedRules(file.title, *rules, backend) for file in self._files.get(suffix, ())
-                      if (rules := self._read(file, suffix, partial(self._read_iptables, family, backend)))]
+                      if (rules := self._read(file, suffix, partial(self._read_iptables, family, backend, suffix)))]
         skipped = [suffix for suffix in suffixes.values() if suffix in self.skipped_files]
         # The rules that seem to be missing can be in a file that was skipped.
         if not found or (skipped and not self.bundle and not any(
                 rules.dump.has_chain(("KUBE-SERVICES",)) for rules in found)):
-            raise self._missing(next(iter(skipped), plain))
+            raise self._missing(next(iter([*skipped, *sorted(self._only_native & {*suffixes.values()})]), plain))
         if any(self._is_listed_by_nft(family, rules) for rules in found):
             found = [rules._replace(backend=rules.backend or NFT) if rules.option else rules for rules in found]
         return saved_tools(family, found, self._advice(plain), self.warnings)
@@ -186,11 +188,14 @@ class SavedState(NodeState):
             return listings
         return {}
 
-    def _read_iptables(self, family: str, backend: str, text: str, skipped: list[int]) -> tuple[Dump, str] | None:
+    def _read_iptables(self, family: str, backend: str, suffix: str, text: str,
+                       skipped: list[int]) -> tuple[Dump, str] | None:
         """Return the result of ``read_iptables``, completed with the listing of nft."""
         listings = {} if backend == LEGACY else self._listings()
         text, converted = with_missing_tables(text, family, listings)
         rules = read_iptables(text, skipped)
+        if not rules and native_table_in(text):
+            self._only_native.add(suffix)
         if rules and converted:
             rules = Dump(rules[0].text, converted_tables=converted), rules[1]
         if rules and (backend == NFT or "(nf_tables)" in text):
@@ -261,6 +266,9 @@ class SavedState(NodeState):
                 f"{COMMANDS[suffix]} > {self.hostname()}.{suffix}")
 
     def _missing(self, suffix: str) -> BackendError:
+        if suffix in self._only_native:
+            return BackendError(f"{self._files[suffix][0].title} has no rules, because only nft can show its tables. "
+                                f"{self._advice(RULESET_FILE.suffix)}", missing=True)
         if self.bundle:
             return BackendError(f"{self.bundle} has no output of {COMMANDS[suffix]} for this node", missing=True)
         if suffix in self.skipped_files:

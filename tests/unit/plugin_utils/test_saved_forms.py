@@ -137,6 +137,13 @@ def test_a_refusal_names_file_line_cause_and_command(tmp_path, suffix, text, lin
         READ[suffix](SavedState(str(tmp_path / "n")))
 
 
+@pytest.mark.parametrize("suffix", ["iptables-save", "iptables-nft-save"])
+def test_a_dump_that_only_refers_to_nft_gets_that_advice(tmp_path, suffix):
+    (tmp_path / f"node.{suffix}").write_text("# Table `nat' is incompatible, use 'nft' tool.\n")
+    with pytest.raises(BackendError, match=r"only nft can show its tables.*nft .*list ruleset > node\."):
+        SavedState(str(tmp_path / "node")).tools("ipv4")
+
+
 def test_a_file_with_a_similar_name_is_named(tmp_path):
     pack_files(tmp_path, {"n1-firewall.log": SAVE, "n10.iptables-save": SAVE})
     with pytest.raises(BackendError, match=r"These files were not read: n1-firewall.log$"):
