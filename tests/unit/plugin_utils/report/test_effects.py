@@ -86,3 +86,12 @@ def test_changed_options_are_above_the_diff():
     assert with_explained_diff(result)["diff"] == [
         {"prepared": f"{options}# What changes for connections:\n# no change for connections\n"}, *result["diff"]]
     assert with_explained_diff({**result, "diff": []})["diff"] == [{"prepared": options}]
+
+
+def test_a_connection_that_starts_to_be_masqueraded_is_forwarded(tmp_path):
+    traffic = traffic_of([changed_node("floating IP")], lambda _rule: "")
+    plain = {"result": "untranslated", "endpoint": "", "percent": 100, "masqueraded": False}
+    change = {**traffic["changes"][0], "before": [plain], "after": [{**plain, "masqueraded": True}],
+              "effects": ["masqueraded"]}
+    page = outputs(tmp_path, {**traffic, "changes": [change]})["page"]
+    assert ">forwarded" in page and ">not translated" not in page

@@ -98,10 +98,19 @@ def _lacks_pod(change: Change, view: View) -> bool:
 def _frontends(changes: Iterable[Change], view: View) -> list[Frontend]:
     sources: dict[Frontend, list[str]] = {}
     for change in changes:
-        key = Frontend(change.destination, change.protocol, (), change.before, change.after, view.may_be_red(change),
+        key = Frontend(change.destination, change.protocol, (), *_sides(change), view.may_be_red(change),
                        _lacks_pod(change, view))
         sources.setdefault(key, []).append(change.source)
     return [key._replace(sources=tuple(dict.fromkeys(found))) for key, found in sources.items()]
+
+
+def _sides(change: Change) -> tuple[tuple[Outcome, ...], tuple[Outcome, ...]]:
+    """Return the outcomes before and after. A connection that is masqueraded must not be called not translated."""
+    if not any(outcome.result == "untranslated" and outcome.masqueraded for outcome in (*change.before, *change.after)):
+        return change.before, change.after
+    before, after = (tuple(outcome._replace(label=outcome.label or "forwarded") if outcome.result == "untranslated"
+                           else outcome for outcome in side) for side in (change.before, change.after))
+    return before, after
 
 
 def is_failure(outcome: Outcome, frontend: Frontend) -> bool:
