@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
-from ...finding import WARNING, Code, Finding
+from ...finding import NOTE, Code, Finding
 from ...netfilter.errors import BackendError
 from ...netfilter.model import IPV4, Tables
 from ...node_state.parts.sysctls import ROUTE_LOCALNET
@@ -17,7 +17,7 @@ from ...reconcile.iptables.route_localnet import NAME, LoopbackRules
 from ..check import Check
 
 OPEN_LOOPBACK = Code(
-    "open-loopback", WARNING, "the sysctl `route_localnet` is on without the DROP in KUBE-FIREWALL that makes it safe",
+    "open-loopback", NOTE, "the sysctl `route_localnet` is on without the DROP in KUBE-FIREWALL that makes it safe",
     "Run metal.nodenet.prepare, which switches it off unless another program needs it. If one does, drop the packets "
     "of other hosts to 127.0.0.0/8", whole_node=True)
 
