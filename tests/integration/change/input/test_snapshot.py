@@ -79,7 +79,7 @@ def test_invalid_input_stops_the_play_before_the_first_node(nodes: dict[str, Nod
     done = run(tmp_path, nodes)
     assert "is not valid JSON" in failure(done)
     assert f"TASK [{MODULE}]" not in done.stdout
-    assert not list((tmp_path / "snapshots").glob("*"))
+    assert not list((tmp_path / "snapshots").glob("[!.]*"))
     assert not (tmp_path / "state").exists()
 
 

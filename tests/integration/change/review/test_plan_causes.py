@@ -70,7 +70,8 @@ def test_an_option_and_a_replica_have_their_own_effects(host, tmp_path):
     assert lines(fleet) == ["LOSS ~ kube_nat_chains: nodeport_addresses [] → [192.0.2.0/24] node1",
                             "node ports close on localhost, 172.20.0.11: default/web 30080",
                             "~ Service default/web: endpoints 1 → 2 node1"]
-    plan.results["kube_nat_chains"][CAUSES] = {"unfinished": "timed out"}
+    lacks_localnet = plan.results["kube_nat_chains"][CAUSES]["lacks_localnet"]
+    plan.results["kube_nat_chains"][CAUSES] = {"unfinished": "timed out", "lacks_localnet": lacks_localnet}
     failed = fleet_of(plan, tmp_path)
     assert failed.verdict == fleet.verdict
     assert lines(failed)[:2] == ["LOSS ? unknown cause: timed out node1", lines(fleet)[1]]
