@@ -137,6 +137,7 @@ from ..plugin_utils.common.cluster.sources import load_cluster
 from ..plugin_utils.common.report.host_ranges import compact_hosts
 from ..plugin_utils.common.runtime.templating import as_text, typed_result
 from ..plugin_utils.common.runtime.vault import use_vault_passwords
+from ..plugin_utils.common.terminal import show_warning
 from ..plugin_utils.common.variables.access import ACCESS, NO_ACCESS
 
 #: The group of all nodes.
@@ -237,8 +238,8 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
             raise
         without_ip = [node["name"] for node in nodes if not internal_ip(node)]
         if without_ip:
-            self.display.warning(f"{compact_hosts(without_ip)}: no valid InternalIP, so ansible_host is not set, and "
-                                 "Ansible connects to the name of the node")
+            show_warning(f"{compact_hosts(without_ip)}: no valid InternalIP, so ansible_host is not set, and "
+                         "Ansible connects to the name of the node")
 
     def _add_node(self, node: dict[str, Any]) -> None:
         name = node["name"]
