@@ -26,11 +26,15 @@ class RuleAuthor(NamedTuple):
 _OTHER = RuleAuthor("another program")
 _AUTHORS = (
     RuleAuthor("flannel", r"FLANNEL-|flannel-ipv|flanneld",
-               'start flanneld with --ip-masq=false, and set "ipMasq": false in the delegate of its CNI configuration'),
+               'start flanneld with --ip-masq=false, set "ipMasq": false in the delegate of its CNI configuration, and '
+               "reboot the node, because the old rules stay. The flannel inside k3s has no such option"),
     RuleAuthor("kube-router", r"KUBE-ROUTER-|kube-router-|kube-bridge", "start it with --enable-pod-egress=false"),
     RuleAuthor("Cilium", r"CILIUM_", "set enable-ipv4-masquerade and enable-ipv6-masquerade to false"),
-    RuleAuthor("kindnet", r"KIND-MASQ|kindnet", "start it with --masquerading=false"),
-    RuleAuthor("Antrea", r"ANTREA-", "set noSNAT: true for its agent"),
+    RuleAuthor("kindnetd of kind", r"KIND-MASQ", "create the cluster with disableDefaultCNI and another CNI"),
+    RuleAuthor("kindnet", r"kindnet", "start it with --masquerading=false"),
+    RuleAuthor("Antrea", r"ANTREA-",
+               "set noSNAT: true only if its trafficEncapMode is noEncap. In the default mode, encap, its agent does "
+               "not start with that option, so give the pods their address with an Egress of Antrea"),
     RuleAuthor("Kube-OVN", r" OVN-", "set natOutgoing: false in its Subnet"),
     RuleAuthor("the CNI plugin bridge or ptp", r" CNI-[0-9a-f]{24} |cni_plugins_masquerade",
                'set "ipMasq": false in the CNI configuration, and start the pods again', has_rule_per_pod=True),
