@@ -100,6 +100,8 @@ def _of_all_ways(traced: TracedNode, entries: CalicoEntries, ways: Sequence[Grad
     doubted = [way for way in hits if any(map(way.shares_packets, (*misses, *unknown)))]
     if _has_clients(traced, entries, [way for way in hits if way not in doubted]):
         return _on_bridge(traced, hits[0])
+    if doubted and (reason := reasons.of_order(misses, lambda lost: reasons.of_floating_ip(lost[0], entries))):
+        return _Reach(EffectState.WITHOUT_EFFECT, reason)
     if unknown or doubted or not misses:
         return _Reach(EffectState.UNKNOWN, reasons.of_unknown([*unknown, *doubted, *ways][0]))
     return _of_misses(misses, entries, traced.rules.family, not any(way.exchange.works for way in ways))

@@ -106,6 +106,8 @@ def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[En
 def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side: _Side) -> EntryEffect:
     if misses := certain_misses(ways):
         return effect._replace(state=EffectState.WITHOUT_EFFECT, reason=reasons.of_misses(misses, side.rules))
+    if reason := reasons.of_order(ways, partial(reasons.of_misses, rules=side.rules)):
+        return effect._replace(state=EffectState.WITHOUT_EFFECT, reason=reason)
     hits = [way for way in ways if way.grade == WayGrade.HIT]
     if open_way := next((way for way in ways if way.grade in (WayGrade.MISS, WayGrade.UNKNOWN)), None):
         return effect._replace(reason=reasons.of_unknown(open_way))

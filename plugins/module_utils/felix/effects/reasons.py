@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from ...trace.evaluate.connection import Exchange, place_of
 from ...trace.evaluate.rule_set import RuleSet
@@ -17,7 +17,7 @@ from ...trace.model.rules import ACCEPT, DNAT, NOTRACK, REJECT, SNAT
 from ...trace.model.values import INTERNET, address_number, network_ranges
 from .. import names
 from .intended import Aim, CalicoEntries, ClientKind
-from .outcomes import ALL_PORTS, GradedWay
+from .outcomes import ALL_PORTS, GradedWay, WayGrade
 from .programs import author_of
 
 
@@ -29,6 +29,21 @@ def of_unknown(way: GradedWay) -> str:
         return "nothing shows whether the replies of that neighbour pass this node"
     step = way.exchange.deciding_step
     return f"{place_of(step)} is not evaluated" if step.table else step.rule
+
+
+def of_order(ways: Sequence[GradedWay], describe: Callable[[Sequence[GradedWay]], str]) -> str:
+    """Return a reason if only the order of nat chains with the same priority decides about misses; else an empty text.
+
+    A working order is no effect to rely on, because the next boot can reverse it. ``describe`` gets these misses.
+    """
+    misses = [way for way in ways if way.grade == WayGrade.MISS and way.branch.assumptions
+              and all(assumption.is_order for assumption, _holds in way.branch.assumptions)
+              and (step := winning_step(way)) and step.effect in (SNAT, DNAT)]
+    if not misses:
+        return ""
+    return (f"{describe(misses)}. Another nat chain has the same priority as Calico's, so the newer of both wins. The "
+            "kernel does not show which that is, and a reboot can change it. If the other chain is your own, give it "
+            "a later priority")
 
 
 def of_stop(exchange: Exchange, entries: CalicoEntries) -> str:

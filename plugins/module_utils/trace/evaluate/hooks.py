@@ -116,7 +116,8 @@ def _in_any_order(stages: Sequence[_Stage], branch: Branch) -> list[RuleVerdict]
     verdicts: list[RuleVerdict] = []
     answers: list[tuple[Assumption, bool]] = []
     for index, (name, found) in enumerate(results.values(), 1):
-        order = Assumption(f"{name} comes first", f"the order of {' and '.join(one[0] for one in stages)}")
+        order = Assumption(f"{name} comes first", f"the order of {' and '.join(one[0] for one in stages)}",
+                           is_order=True)
         own = [*answers, (order, True)] if index < len(results) else answers
         if not any((condition, not value) in branch.assumptions for condition, value in own):
             verdicts += [RuleVerdict(one.name, one.branch._replace(

@@ -20,3 +20,5 @@ class Assumption:
     subject: str = ""
     #: Set if the condition is that packets are in any of these sets, which ``Packets`` cannot express.
     sets: Sequence[Mapping[int, Ranges]] | None = field(default=None, compare=False)
+    #: Whether the statement is that a chain runs before others with the same priority.
+    is_order: bool = field(default=False, compare=False)

@@ -105,6 +105,45 @@ def test_a_pool_without_effect_names_the_rule_that_wins(site_with, cni, argument
     assert all(word in warning_in(result) for word in [f"pool {V4.pool}", *words]), warning_in(result)
 
 
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("is_newer", [True, False])
+def test_a_nat_chain_with_the_same_priority_is_a_warning_in_each_order(site_with, is_newer):
+    site = site_with("flannel-nft")
+    if not is_newer:
+        saved = site.node.save("ipv4")
+        site.node.exec("nft", "delete table ip nat")
+        site.node.load("ipv4", saved)
+    assert states(run(site, calico_masq, pools=POOLS)) == ["in_effect", "in_effect"]
+    result = masquerade(site)
+    assert source(site, V4.outside) == (V4.node if is_newer else V4.nat)
+    assert states(result) == ["without_effect", "in_effect"]
+    assert all(word in warning_in(result) for word in ("flannel-ipv4 (flannel)", "same priority", "--ip-masq=false"))
+    assert not masquerade(site)["changed"]
+
+
+@pytest.mark.slow
+def test_a_nat_chain_with_the_same_priority_can_take_a_floating_ip(site_with):
+    site = site_with("flannel-nft")
+    assert states(run(site, floating_ip, mappings=MAPPINGS)) == ["in_effect", "in_effect"]
+    site.node.exec("nft", "table ip own { chain early { type nat hook prerouting priority -100; "
+                          f"ip daddr {V4.floating_ip} dnat to {V4.ranges.address(99)}; }}; }}")
+    warning = warning_in(run(site, floating_ip, mappings=MAPPINGS))
+    assert source(site, V4.floating_ip, "client") is None
+    assert "chain early of table ip own" in warning and "a later priority" in warning, warning
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("chain", "advice", "harmful"), [
+    ("ANTREA-POSTROUTING", "only if its trafficEncapMode is noEncap", "noSNAT: true for"),
+    ("KIND-MASQ-AGENT", "disableDefaultCNI", "--masquerading")])
+def test_the_advice_names_no_option_that_stops_the_agent(site_with, chain, advice, harmful):
+    site = site_with("flannel", is_started=False)
+    site.node.load("ipv4", f"*nat\n:{chain} -\n-A {chain} -s {V4.pool} -j MASQUERADE\n"
+                           f"-A POSTROUTING -j {chain}\nCOMMIT\n")
+    warning = warning_in(masquerade(site, insert_mode="append"))
+    assert advice in warning and harmful not in warning, warning
+
+
 @pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("rule", "seen"), [
     (f"-d {V4.outside} -j ACCEPT", POD), (f"-d {V4.outside} -j MASQUERADE", V4.node),
