@@ -23,7 +23,8 @@ Wants=network-online.target
 # Start after services that load or flush whole tables at boot, and before the kubelet starts pods.
 After=network-online.target firewalld.service ufw.service nftables.service netfilter-persistent.service iptables.service
 Before=kubelet.service
-Before=k3s.service k3s-agent.service rke2-server.service rke2-agent.service k0scontroller.service k0sworker.service
+Before=k3s.service k3s-agent.service k3s-node.service
+Before=rke2-server.service rke2-agent.service k0scontroller.service k0sworker.service
 Before=snap.microk8s.daemon-kubelite.service
 
 [Service]

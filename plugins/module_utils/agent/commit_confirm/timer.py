@@ -43,7 +43,8 @@ RequiresMountsFor={state_dir}
 # After all services that may flush or load rules at boot.
 After=network-pre.target firewalld.service ufw.service nftables.service netfilter-persistent.service iptables.service
 Before=kubelet.service
-Before=k3s.service k3s-agent.service rke2-server.service rke2-agent.service k0scontroller.service k0sworker.service
+Before=k3s.service k3s-agent.service k3s-node.service
+Before=rke2-server.service rke2-agent.service k0scontroller.service k0sworker.service
 Before=snap.microk8s.daemon-kubelite.service
 
 [Service]

@@ -47,7 +47,7 @@ def test_the_timer_and_the_boot_unit_exist_while_the_guard_is_armed(nft_agent: A
         assert word in started
     text = (units / "nodenet-guard.service").read_text()
     assert f"ConditionPathExists={nft_agent.folder}/guard/armed.json\n" in text
-    assert "Before=kubelet.service\n" in text and "Before=k3s.service " in text
+    assert "Before=kubelet.service\n" in text and "Before=k3s.service k3s-agent.service k3s-node.service\n" in text
     assert "ExecStart=/usr/bin/env /bin/sh " in text
     assert f"--state-dir {nft_agent.folder} restore\n" in text
     assert (units / "multi-user.target.wants/nodenet-guard.service").resolve() == units / "nodenet-guard.service"
