@@ -8,16 +8,19 @@ Audit, explain and readiness all use :func:`judge`, so they give one outage the 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
+from itertools import dropwhile
 
 from ..finding import BROKEN, DRIFT, WARNING, Code
 from ..messages import one_line
 from ..netfilter.model import IPV4
 from ..reconcile.drift import NOT_DELIVERED
 from ..trace.evaluate.connection import Exchange
+from ..trace.evaluate.path import End
 from ..trace.model import rules
 from ..trace.model.packets import Branch, Step
-from ..trace.model.ranges import intersect, subtract
+from ..trace.model.ranges import intersect, only, subtract
 from .cause import UNCERTAIN, Cause, Status
 from .clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
 from .drops import BLOCKED, LINK_DOWN, NO_ROUTE, UNTRACKED, drop_of
@@ -25,13 +28,15 @@ from .frontends import CLUSTER_IP, EXTERNAL_KINDS, NODE_PORT
 from .intent import RESTRICTED, Intent, endpoint_of
 from .policies.denial import engine_cause, untracking_policy
 from .proxy_rules import REDIRECTED, undelivered, unknown_translation, unmasqueraded
-from .view import OTHER_HOST, REMOTE_POD, NodeView
+from .view import LOCAL_POD, OTHER_HOST, REMOTE_POD, NodeView
 
 DIVERTED = Code(
     "diverted", BROKEN, "a nat rule of another program translates a cluster IP or node port, or ends the chain first",
     "Delete or restrict the rule. A host port can be left over from a deleted pod")
 UNMASQUERADED = Code(
-    "unmasqueraded", BROKEN, "a rule removes kube-proxy's mark or ends POSTROUTING, so replies bypass the node",
+    "unmasqueraded", BROKEN,
+    "a rule removes kube-proxy's mark or ends POSTROUTING, so replies bypass the node, or a pod "
+    "cannot reach itself through a Service",
     "Let packets with kube-proxy's mark reach its rule that masquerades them")
 OLD_RULES = Code(
     "old-rules", DRIFT, "service rules of another mode or iptables backend are still active, and lead to other "
@@ -39,6 +44,7 @@ OLD_RULES = Code(
 COMPETING_NAT = Code(
     "competing-nat", WARNING, "two nat chains with the same priority translate differently. The kernel does not show "
     "their order", "Delete the nat rules that are out of date")
+_mask_of_mark = re.compile(r"--set-xmark \w+/(0x[0-9a-f]+)").search
 
 
 def judge(exchange: Exchange, intent: Intent | None = None, view: NodeView | None = None) -> Cause | None:
@@ -53,12 +59,13 @@ def judge(exchange: Exchange, intent: Intent | None = None, view: NodeView | Non
         return _failure(exchange, intent.view, intent.client_kind == OUTSIDE or intent.endpoint_kind == OTHER_HOST)
     view, branch, is_current = intent.view, exchange.request.branch, intent.has_current_rules
     steps = branch.all_steps()
-    foreign = [step for step in steps if step.position and not view.is_own(step.table, step.chain)]
+    foreign = [step for step in steps if _is_foreign(view, step)]
     return ((unknown_translation(exchange, intent) if is_current else None)
             or _wrong_destination(branch, intent, steps, foreign)
             or (undelivered(exchange, intent) if is_current else None)
+            or lost_hairpin(exchange.request, view)
             or _failure(exchange, view, _may_be_intended(exchange, intent), intent.port.is_essential)
-            or _kept_source(branch, intent, foreign)
+            or _kept_source(exchange.request, intent)
             or (unmasqueraded(exchange, intent) if is_current else None)
             or _foreign_source(view, branch, foreign))
 
@@ -149,15 +156,52 @@ def _ends_nat(view: NodeView, step: Step) -> bool:
         step.effect == rules.ACCEPT or (step.effect in (rules.RETURN, rules.GOTO) and step.chain == step.hook))
 
 
-def _kept_source(branch: Branch, intent: Intent, foreign: Sequence[Step]) -> Cause | None:
+def lost_hairpin(request: End, view: NodeView) -> Cause | None:
+    """Return a cause if a pod is its own endpoint, and a rule of another program keeps it from being masqueraded."""
+    packets = request.branch.packets
+    is_hairpin = only(packets.source) is not None and packets.source == packets.destination
+    step = _before_masquerading(request, view) if is_hairpin else None
+    return step and Cause(UNMASQUERADED, "pods cannot reach themselves through a Service, because requests are not "
+                          "masqueraded", step, "after")
+
+
+def _kept_source(request: End, intent: Intent) -> Cause | None:
     """Return a cause if a rule of another program keeps a request from outside from being masqueraded."""
-    if intent.client_kind == OUTSIDE and intent.endpoint_kind == REMOTE_POD and branch.original and (
-            not branch.new_source):
-        for step in reversed(foreign):
-            if step.effect == rules.MARK or _ends_nat(intent.view, step):
-                return Cause(UNMASQUERADED, "replies bypass this node, because requests are not masqueraded", step,
-                             "after", in_reply=True)
-    return None
+    if intent.client_kind != OUTSIDE or intent.endpoint_kind == LOCAL_POD:
+        return None
+    needs_masquerading = intent.endpoint_kind == REMOTE_POD or _after_marking(request.branch, intent.view)
+    step = _before_masquerading(request, intent.view) if needs_masquerading else None
+    return step and Cause(UNMASQUERADED, "replies bypass this node, because requests are not masqueraded", step,
+                          "after", in_reply=True)
+
+
+def _before_masquerading(request: End, view: NodeView) -> Step | None:
+    """Return the foreign rule because of which a translated request leaves with its own source.
+
+    It ends the table nat above the jump to ``KUBE-POSTROUTING``, or it removes kube-proxy's mark. What a CNI accepts
+    below that jump, or marks in other bits, is harmless.
+    """
+    branch, mark = request.branch, 1 << view.options.masquerade_bit
+    if request.verdict != rules.ACCEPT or request.is_local or branch.new_source or not branch.original:
+        return None
+    for step in branch.all_steps():
+        if step.target == "KUBE-POSTROUTING":
+            break
+        if step.hook == "POSTROUTING" and _is_foreign(view, step) and _ends_nat(view, step) and any(
+                rule.endswith("-j KUBE-POSTROUTING") for rule in view.rules.iptables[step.table].chains[step.hook]):
+            return step
+    marking = [step for step in _after_marking(branch, view) if step.effect == rules.MARK and _is_foreign(view, step)]
+    return None if branch.mark & mark else next(
+        (step for step in reversed(marking) if not (mask := _mask_of_mark(step.rule)) or int(mask[1], 16) & mark), None)
+
+
+def _after_marking(branch: Branch, view: NodeView) -> list[Step]:
+    """Return the steps from the one on in which kube-proxy marks a request for masquerading; none if it does not."""
+    return list(dropwhile(lambda step: step.effect != rules.MARK or _is_foreign(view, step), branch.all_steps()))
+
+
+def _is_foreign(view: NodeView, step: Step) -> bool:
+    return bool(step.position) and not view.is_own(step.table, step.chain)
 
 
 def _foreign_source(view: NodeView, branch: Branch, foreign: Sequence[Step]) -> Cause | None:

@@ -13,8 +13,8 @@ from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ...finding import BROKEN, Finding
-from ...trace.evaluate.connection import Exchange, connect, sender
-from ...trace.evaluate.path import as_sent
+from ...trace.evaluate.connection import Exchange, arrival_interface, connect, sender, with_doubt
+from ...trace.evaluate.path import NodePath, as_sent
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.assumptions import Assumption
 from ...trace.model.packets import Branch, Observer, Packets
@@ -22,11 +22,11 @@ from ...trace.model.ranges import ANY, Ranges, contains, intersect, single, subt
 from ...trace.model.values import LOOPBACK
 from ..cause import NOT_DIAGNOSED, UNCERTAIN, Cause, Status
 from ..check import Check
-from ..clients import NODE_ITSELF, OTHER_NODES, OUTSIDE, PODS, Client, find_clients, peer_nodes
+from ..clients import NODE_ITSELF, OTHER_NODES, OUTSIDE, PODS, Client, find_clients, peer_nodes, pod_interfaces
 from ..drops import NO_ROUTE
 from ..frontends import CLUSTER_IP
 from ..intent import RESTRICTED, Intent
-from ..judge import conditional, judge
+from ..judge import conditional, judge, lost_hairpin
 from ..policies.calico_drops import OLD_CALICO_CHAINS, POD_NOT_PROGRAMMED
 from ..policies.denial import NETWORK_POLICY
 from ..view import LOCAL_POD, OTHER_HOST, REMOTE_POD, Delivery, NodeView
@@ -35,6 +35,7 @@ from .client_addresses import lost_address, must_keep_address
 #: How many deliveries are traced at most, in each address family.
 MOST_TRACED = 1000
 _MOST_POLICY_FIXES = 3
+_ITSELF = "the endpoint itself"
 _DENIED = "policies that deny clients of services"
 _DENIED_OUTSIDE = ("policies that deny clients outside the cluster, whose addresses they see before the pod's own "
                    "node masquerades them")
@@ -167,9 +168,28 @@ def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Cl
         requests = [_request(rules, delivery, kind, client) for client in sample]
         if problem := _problem_of_sample(intent, rules, requests, observer):
             problems[kind] = problem
+    if (delivery.frontend_kind, delivery.endpoint_kind) == (CLUSTER_IP, LOCAL_POD) and (
+            problem := _problem_of_hairpin(view, delivery, rules, observer)):
+        problems[_ITSELF] = problem
     # An endpoint that is one of the clients has another sample, so it needs its own trace.
     observer.comparisons.extend((single(delivery.values[2]), pod.address) for pod in clients[PODS])
     return _Result(problems, [_equivalent(value, observer) for value in delivery.values])
+
+
+def _problem_of_hairpin(view: NodeView, delivery: Delivery, rules: RuleSet, observer: Observer) -> _Problem | None:
+    """Return a problem if a foreign rule certainly keeps an endpoint from reaching itself.
+
+    Only the request is traced. With the replies, no two endpoints would share a trace.
+    """
+    pod = single(delivery.values[2])
+    if rules.routing and rules.routing.route_to(pod).gateway:
+        # The pod is gone, or netfilter does not see its link.
+        return None
+    link = arrival_interface(rules, pod) if rules.routing else pod_interfaces(view, pod)
+    sent = _request(rules, delivery, PODS, Client(pod, link))
+    causes = [lost_hairpin(end, view) if with_doubt(rules, Exchange(end)).works else None
+              for end in NodePath(rules, False).follow(Branch(sent, steps=(), observer=observer), False)]
+    return _problem_of(causes[0]) if causes and causes[0] and all(causes) else None
 
 
 def _samples(view: NodeView, delivery: Delivery, rules: RuleSet,
@@ -184,7 +204,7 @@ def _samples(view: NodeView, delivery: Delivery, rules: RuleSet,
         samples[OTHER_NODES] = [*peer_nodes(view), *clients[OTHER_NODES]]
     elif delivery.endpoint_kind == LOCAL_POD:
         samples[OTHER_NODES] = clients[OTHER_NODES]
-    # Whether a pod reaches itself has its own check.
+    # Whether a pod reaches itself has its own trace.
     samples = {kind: [client for client in sample if client.address != endpoint] for kind, sample in samples.items()}
     knows_own_address = rules.local != LOOPBACK[rules.family]
     if knows_own_address:
