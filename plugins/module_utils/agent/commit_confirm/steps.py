@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Union
 
 from ...felix import names as felix_names
@@ -26,8 +27,9 @@ from ...netfilter.plan.tables import FamilyPlan
 from ...netfilter.plan.undo import undo
 from ...node_state.state import NodeState
 from ...reconcile.flow_cleanup import finish_cleanup, merge_selectors, recorded_selectors, start_cleanup
-from ...reconcile.iptables.apply import changed_chains, undo_change
+from ...reconcile.iptables.apply import changed_chains, undo_change, undo_filter_again
 from ...reconcile.iptables.change import FamilyState, PlannedChange
+from ...reconcile.iptables.write_back import WRITTEN_BACK, may_be_written_back, outlast_syncs
 from .owned import TABLES, OwnedState
 from .parts import PART_OWNERS, PartStep, floating_ip_rules, parse_parts, plan_parts
 from .snapshot import FamilySnapshot, Snapshot, find_all_tools, read_rules
@@ -229,7 +231,16 @@ def carry_out(steps: Sequence[Step], log: Callable[[str], None]) -> list[str]:
             log(f"deleted {deleted} stale flows")
     except FlowError as error:
         log(f"warning: {error}")
+    _keep_restored(steps, log)
     return list(dict.fromkeys(restored))
+
+
+def _keep_restored(steps: Sequence[Step], log: Callable[[str], None]) -> None:
+    """Repeat the steps that kube-router takes back. Raises ``NetfilterError``."""
+    notes: list[str] = []
+    if outlast_syncs([partial(undo_filter_again, step.change, notes) for step in steps
+                      if isinstance(step, RollbackStep) and may_be_written_back(step.change.state, step.plan)]):
+        log(". ".join([WRITTEN_BACK, *notes]))
 
 
 def _describe_remaining(change: PlannedChange) -> str:

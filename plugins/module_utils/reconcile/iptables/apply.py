@@ -37,6 +37,7 @@ from ..failure import Undo, changed_since_check
 from ..timings import PhaseTimer
 from .change import FamilyState, PlannedChange
 from .route_localnet import tied_to_rules
+from .write_back import FILTER
 
 #: Maximum number of chains in one restore, by backend. The run time of ``iptables-nft-restore`` grows with chains x
 #: lines of its input. The legacy tool writes the whole table each time, so it gets everything in one restore.
@@ -293,6 +294,26 @@ def _undo_rules(change: PlannedChange, back: FamilyPlan, notes: list[str]) -> No
             raise NetfilterError(_NOT_UNDONE)
     notes += [f"Our jumps in chain {chain} of table {table} are back, but another program has changed their position"
               for table, chain in changed_chains(back.tables)]
+
+
+def write_filter_again(change: PlannedChange) -> bool:
+    """Write the table filter if it lacks its desired state by now, and return whether. Raises ``NetfilterError``."""
+    desired = change.state.desired._replace(tables={FILTER: change.state.desired.tables[FILTER]})
+    state, plan_again = change.state._replace(desired=desired), partial(plan_family, desired=desired)
+    if plan := plan_again(state.current.tool.save((FILTER,)).tables):
+        _write_rules(state, plan, _restore_inputs(state, plan), plan_again)
+    return bool(plan)
+
+
+def undo_filter_again(change: PlannedChange, notes: list[str]) -> bool:
+    """Undo a plan if its changes are in the table filter again, and return whether. Raises ``NetfilterError``."""
+    plan = change.plan._replace(tables=[table for table in change.plan.tables if table.table == FILTER])
+    back = undo(plan, change.state.current.tool.save((FILTER,)).tables)
+    # Each sync of kube-router moves its own jump above ours.
+    if _only_moved(back.tables).issuperset(changed_chains(back.tables)):
+        return False
+    _undo_rules(change._replace(plan=plan), back, notes)
+    return True
 
 
 def _destroy_temporary_sets(change: PlannedChange) -> None:

@@ -34,9 +34,10 @@ from ..differences import Differences
 from ..failure import Undo
 from ..node_rules import native_parts, nftables_tables, read_node_rules
 from ..traffic import known_pods
-from .apply import apply_all
+from .apply import apply_all, write_filter_again
 from .change import FamilyState, PlannedChange
 from .markers import markers_of
+from .write_back import FILTER, WRITTEN_BACK, may_be_written_back, outlast_syncs
 
 if TYPE_CHECKING:
     from .dataplane import IptablesDataplane
@@ -174,10 +175,18 @@ class IptablesPlan:
         written = [change for change in self.changes if change]
         result, dumps = apply_all(written, self._options.verify, self._timer, summarize,
                                   plan_check=self._options.plan_check, warnings=self._warnings, undos=undos)
+        if outlast_syncs([partial(write_filter_again, change) for change in written
+                          if self._is_removal(change) and may_be_written_back(change.state, change.plan)]):
+            self._warnings.append(WRITTEN_BACK)
         rules = [one.state.current for one in self.changes if not one]
         rules += [one.state.current._replace(dump=dump) for one, dump in zip(written, dumps) if dump is not None]
         self.rules = rules if len(rules) == len(self.changes) else None
         return result
+
+    def _is_removal(self, change: PlannedChange) -> bool:
+        """Return whether rules leave the table filter for good, as they also do when they move to nftables."""
+        return self._options.state == "absent" or any(
+            table.removals for table in change.plan.tables if table.table == FILTER)
 
 
 def rules_digests(current: Sequence[CurrentRules]) -> dict[str, str]:
