@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -16,14 +16,18 @@ from ..cluster.input import with_one_file
 from ..felix.address_names import shown_entries
 from ..felix.names import TABLE as CALICO_TABLE
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
+from ..reconcile.assumed_state import PlannedState
 from ..reconcile.context import RunContext
-from ..reconcile.dataplane import DataplanePlan
+from ..reconcile.dataplane import DataplanePlan, RunPlan
 from ..reconcile.definition import ModuleDefinition
+from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.whole_run import PlannedState, WholeRun
+from ..reconcile.whole_run import WholeRun
 from ..state_dir import StateDir
+from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
 from .last_rules import offer_last_rules
+from .missing_input import has_no_input
 
 #: A module with its validated parameters.
 ModuleRun = tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]
@@ -37,6 +41,34 @@ def begin_whole_run(runs: Sequence[ModuleRun]) -> WholeRun:
         if definition.has_services and may_be_followed(task):
             input_for_check(StateDir(task.state_dir), definition.name, node, task.cluster_read_at)
     return WholeRun((PROXY_TABLE, CALICO_TABLE), node)
+
+
+def plan_in_order(whole: WholeRun, runs: Sequence[ModuleRun], changing: Collection[str]) -> list[RunPlan]:
+    """Give ``whole`` the rules that a write leaves, and return the plans of the modules that change some.
+
+    ``runs``: all modules in their order. ``changing``: those that differ from the present rules. A later one can
+    differ from the rules that these leave: its jump may need another place.
+    """
+    planned: list[RunPlan] = []
+    may_differ = False
+    for definition, params in runs:
+        is_changing = definition.name in changing
+        if not is_changing and (not may_differ or has_no_input(definition, params)):
+            continue
+        plans, context = plans_on(whole, definition, params)
+        if plans and (is_changing or any(plans)):
+            planned.append(run_plan(plans, context))
+            for plan in plans:
+                whole.add(plan)
+            # Most runs only change endpoints, and each further module would read the cluster again.
+            may_differ = not definition.has_services or any(map(_changes_base_chains, whole.changes))
+    return planned
+
+
+def _changes_base_chains(change: RulesChange) -> bool:
+    before, after = ({(name, chain): table.chains.get(chain) for name, table in rules.iptables.items()
+                      for chain in table.policies} for rules in (change.before, change.after))
+    return before != after or change.before.hooks != change.after.hooks
 
 
 def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],

@@ -23,7 +23,6 @@ from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.outlook_fields import OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
-from ..reconcile.run import run_plan
 from ..reconcile.traffic import ALL_DESTINATIONS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..trace.compare.surroundings import Surroundings
@@ -32,7 +31,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
-from .joint_plans import ModuleRun, begin_whole_run, entries_in, plans_on
+from .joint_plans import ModuleRun, begin_whole_run, entries_in, plan_in_order
 from .run_module import validated_run
 
 if TYPE_CHECKING:
@@ -47,7 +46,7 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
             own_rows: ComparedRows | None = None) -> dict[str, Any]:
     """Plan the modules one after the other, and write nothing. Raises what the modules raise.
 
-    ``runs``: the modules that change rules. ``traffic`` of the result is None unless there are several, or
+    ``runs``: see ``plan_in_order``. ``traffic`` of the result is None unless several modules change rules, or
     ``compares_all`` lifts the limit of destinations. ``expectations``: see ``ExpectationRequest.as_argument``.
     With ``edits``, the result also has the causes of the effects. With ``effects``, it says whether the entries of
     Calico's modules have theirs; its key ``sysctls`` has those that the run sets to 1.
@@ -55,19 +54,15 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     """
     source = [validated_run(expectations["module"], expectations["options"])] if expectations else []
     whole = begin_whole_run([*runs, *source])
-    own: list[RulesChange] = []
-    is_joint = compares_all or len(runs) > 1
-    for definition, params in runs:
-        plans, context = plans_on(whole, definition, params)
-        if edits and not is_joint:
-            # The causes must be those of the rows in the module's own result.
-            own = list(run_plan(plans, context).rules_changes())
-        for plan in plans:
-            whole.add(plan)
+    planned = plan_in_order(whole, runs, edits or {definition.name for definition, _params in runs})
+    runs = [run for run in runs if not edits or run[0].name in edits]
+    is_joint = compares_all or len(planned) > 1
+    # The causes must be those of the rows in the module's own result.
+    own = list(planned[0].rules_changes()) if edits and planned and not is_joint else []
     changes = [with_surroundings(change, whole.node) for change in (whole.changes if is_joint else own)]
     result = outlook_of(whole, whole.node, None)
     if changes:
-        _add_effects(result, whole, changes, runs, compares_all, edits, None if is_joint else own_rows)
+        _add_effects(result, whole, changes, runs, compares_all, is_joint, edits, None if is_joint else own_rows)
     entries: dict[str, Any] = {}
     if effects is not None:
         entries = {EFFECTS: node_effects(whole.node, whole.changes, effects["sysctls"]).to_text(),
@@ -114,7 +109,7 @@ def _moves_jump(change: RulesChange) -> bool:
 
 
 def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[RulesChange], runs: Sequence[ModuleRun],
-                 compares_all: bool, edits: ModuleEdits | None, own_rows: ComparedRows | None) -> None:
+                 compares_all: bool, is_joint: bool, edits: ModuleEdits | None, own_rows: ComparedRows | None) -> None:
     """Add the joint effect and its causes, as far as they are asked for. Both need the same comparison."""
     # The daily run has no changes, and loads none of this code.
     from ..trace.compare.row_fields import describe_row, describe_rows, listed_rows
@@ -123,7 +118,7 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
 
     limit = ALL_DESTINATIONS if compares_all else MOST_DESTINATIONS
     compared = lru_cache(lambda: own_rows or compared_rows(changes, whole.service_of, limit))
-    if compares_all or len(runs) > 1:
+    if is_joint:
         result["traffic"] = describe_rows(*compared())
 
     def described_rows() -> Iterator[DescribedRow]:

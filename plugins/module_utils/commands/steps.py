@@ -154,18 +154,18 @@ class _StepsRun:
         edits, outlook = edits_in(self.results), None
         has_failed = any(step["module"] in MODULE_ORDER and self.results.get(step["name"], _FAILED).get("failed")
                          for step in steps)
-        changing = [step for step in steps if step["name"] in edits]
+        modules = [step for step in steps if step["module"] in MODULE_ORDER]
         if not request or has_failed:
             self._complete(None)
             return None
         # A real run gets here only if a verdict follows, which needs the entries and routes of each node.
         is_needed_without_edits = request["expectations"] or self._is_real_run or request["effects"]
         if len(edits) > 1 or (is_needed_without_edits and not edits):
-            outlook = self._outlook(changing, request)
+            outlook = self._outlook(modules, request)
         self._complete(outlook)
         note_writer_change(steps, self.results, self._open_results)
         if len(edits) == 1:
-            return self._outlook_of_one(changing[0], request)
+            return self._outlook_of_one(*edits, modules, request)
         return outlook
 
     def effect_warnings(self, steps: Sequence[_Step], sysctls: Sequence[str]) -> list[str]:
@@ -215,20 +215,22 @@ class _StepsRun:
             completed, is_error = outcome_of(partial(result.complete, module, traffic), {})
             self.results[module] = {**completed, **_FAILED} if is_error else completed
 
-    def _outlook_of_one(self, step: _Step, request: Mapping[str, Any]) -> _Result | None:
+    def _outlook_of_one(self, name: str, modules: Sequence[_Step], request: Mapping[str, Any]) -> _Result | None:
         """Return the outlook for the only module that changes. Its own comparison is enough if it is complete."""
-        traffic = self.results[step["name"]].get("traffic")
+        traffic = self.results[name].get("traffic")
         if not traffic:
             return None
-        return self._outlook([step], {**request, "compares_all": request["compares_all"] and not traffic["complete"]})
+        compares_all = request["compares_all"] and not traffic["complete"]
+        return self._outlook(modules, {**request, "compares_all": compares_all})
 
-    def _outlook(self, changing: Sequence[_Step], request: Mapping[str, Any]) -> _Result | None:
+    def _outlook(self, modules: Sequence[_Step], request: Mapping[str, Any]) -> _Result | None:
         from .outlook import outlook
 
-        runs = [validated_run(step["module"], self._options(step)) for step in changing]
-        checked = self._open_results.get(changing[0]["module"]) if len(changing) == 1 else None
+        edits = edits_in(self.results)
+        runs = [validated_run(step["module"], self._options(step)) for step in modules if edits]
+        checked = self._open_results.get(next(iter(edits))) if len(edits) == 1 else None
         result, has_failed = outcome_of(partial(outlook, runs, bool(runs) and request["compares_all"],
-                                                request["expectations"], edits_in(self.results),
+                                                request["expectations"], edits,
                                                 request.get("effects"), checked.compared if checked else None), {})
         return None if has_failed else result
 

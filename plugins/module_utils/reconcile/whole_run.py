@@ -5,56 +5,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from copy import copy
 
-from ..netfilter.model import CurrentSet
-from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ..node_state.check_mode import CheckModeState
 from ..node_state.state import NodeState
 from ..trace.compare.traffic import RulesChange, TrafficEffects
 from ..trace.model.limits import MOST_DESTINATIONS
+from .assumed_state import PlannedState
 from .dataplane import DataplanePlan
 from .node_rules import nftables_tables, read_node_rules
 from .traffic import traffic_on
-
-
-class PlannedState(CheckModeState):
-    """This node as it will be after some plans. Modules share chains, so each must plan on the result of the others."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        #: By address family and name.
-        self.planned_tables: dict[tuple[str, str], NftTable] = {}
-        #: By name. None stands for a set that a plan removes.
-        self.planned_sets: dict[str, CurrentSet | None] = {}
-
-    def without_plans(self) -> PlannedState:
-        """Return the state before the first plan. It has all that was read so far, so the node is the same."""
-        state = PlannedState()
-        state._parts, state._locks = dict(self._parts), dict(self._locks)
-        # Modules add to some facts when they plan.
-        state.facts = {key: copy(value) for key, value in self.facts.items()}
-        return state
-
-    def sets(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
-        """Return those of these ipsets that exist."""
-        names = tuple(names)
-        sets = {**super().sets(names, needed), **self.planned_sets}
-        return {name: ipset for name, ipset in sets.items() if ipset and name in names}
-
-    def table(self, family: str, name: str) -> NftTable | None:
-        """Return an nftables table; None if it does not exist."""
-        return self.planned_tables.get((family, name)) or super().table(family, name)
-
-    def has_listed(self, family: str, name: str) -> bool:
-        """Return whether the kernel need not be asked for a table."""
-        return (family, name) in self.planned_tables or super().has_listed(family, name)
-
-    def all_tables(self) -> list[str]:
-        """Return family and name of all nftables tables."""
-        planned = (f"{NFT_FAMILIES[family]} {name}" for family, name in self.planned_tables)
-        return sorted({*super().all_tables(), *planned})
 
 
 class JointChange:
@@ -89,25 +49,20 @@ class WholeRun(JointChange):
 
     def __init__(self, tables: Sequence[str], node: PlannedState) -> None:
         #: The state on which the next module must plan.
-        self.node = node
-        super().__init__(self.node, tables)
+        self.node = self._first = node
+        super().__init__(node, tables)
 
     def without_plans(self) -> WholeRun:
         """Return a run for other plans that starts from the same rules, addresses and objects."""
         run = copy(self)
-        run.node = run._node = self.node.without_plans()
+        run.node = run._node = run._first = self._first.with_own_facts()
         run.changes, run._plans = [RulesChange(change.before, change.before) for change in self.changes], []
         return run
 
     def add(self, plan: DataplanePlan) -> None:
         """Add a plan that was made for ``node``."""
         self.follow(plan)
-        plan.hand_over(self.node)
-        for change in self.changes:
-            self.node.planned_sets.update({name: change.after.find_set(name) for name in change.changed_sets})
-            for name, table in change.after.tables.items():
-                if isinstance(table, NftTable) and (table.chains or name in change.before.tables):
-                    self.node.planned_tables[change.after.family, name] = table
+        self.node = self._node = self.node.after([plan])
 
 
 def _followed_by(change: RulesChange, plan: DataplanePlan) -> RulesChange:

@@ -197,8 +197,9 @@ class NodeModules:
         outlook = self.record.outlook
         if not outlook or (compares_all and not self.settings.has_gate):
             sent, edits = {name: with_cached_cluster(values) for name, values in self.sent.items()}, edits_in(results)
+            planned = [name for name, result in results.items() if edits and name in sent and not result.get("failed")]
             outlook = self.steps.command(OUTLOOK, {
-                "runs": [{"module": name, "options": sent[name]} for name in edits], "edits": edits,
+                "runs": [{"module": name, "options": sent[name]} for name in planned], "edits": edits,
                 "compares_all": compares_all, "expectations": self.expectation_request(sent),
                 "effects": self._effects_request(sent)})
         if "after" not in outlook:
