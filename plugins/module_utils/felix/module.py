@@ -54,7 +54,7 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState, with
     iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
                                  address_names=name_addresses, nftables_tables=(names.TABLE, names.PROXY_TABLE),
                                  too_new_sets=partial(sets_to_repair, options, node, with_repairs, states.warnings),
-                                 placed=partial(with_placed_jumps, options, node, others))
+                                 placed=partial(with_placed_jumps, options, node, others, states.warnings))
     is_both = replaces_other_dataplane(options, node)
     if not options.nftables and not is_both:
         return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables

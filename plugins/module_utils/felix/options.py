@@ -25,6 +25,7 @@ from .versions import NEWEST, CalicoVersion, Mark, calico_version, is_at_least
 
 INSERT = "insert"
 APPEND = "append"
+OVERRULE = "overrule"
 
 IPTABLES = "iptables"
 NFTABLES = "nftables"
@@ -60,7 +61,7 @@ class CalicoOptions(ModuleOptions):
     #: Whether jumps go to the head or to the end of the built-in chains.
     insert_mode: str = felix_option("str", Parameter(
         "chainInsertMode", values.one_of({"insert": INSERT, "append": APPEND}), INSERT, required=True),
-        choices=[INSERT, APPEND])
+        choices=[INSERT, APPEND, OVERRULE])
     #: Write rule ids, by which Felix recognises its own rules.
     rule_hashes: bool = option("bool", True)
     #: ``detect/dataplane.py`` finds out whether it is nftables. The eBPF dataplane has its rules in iptables.
@@ -96,6 +97,11 @@ class CalicoOptions(ModuleOptions):
     def version(self) -> CalicoVersion:
         """What this Calico version does differently."""
         return calico_version(self.calico_version)
+
+    @property
+    def inserts(self) -> bool:
+        """Whether jumps may go above the rules of other programs."""
+        return self.insert_mode != APPEND
 
     @property
     def bpf(self) -> bool:

@@ -12,13 +12,15 @@ connections of all entries end as they would in that place. For example, this PO
     -j FLANNEL-POSTRTG        at the end, the pods would not get their NAT address
 
 A foreign rule for some destinations or ports, or one that gives single pods another address, is an exception that
-somebody has made on purpose. It moves no jump.
+somebody has made on purpose. It moves no jump. If it shares a chain with the overruling rule, the jump stays below
+that chain, unless ``insert_mode`` accepts the loss. A jump that overrules it already stays, because all other pods
+would lose their address.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.backend import LEGACY_SUFFIX
@@ -26,23 +28,18 @@ from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.model import BETWEEN, HEAD, LAST, Jump, SharedChain, Table
 from ...netfilter.rules.text import target_of
 from ...node_state.state import NodeState
+from ...reconcile.node_rules import read_node_rules
 from ...trace.compare.traffic import RulesChange
+from ...trace.evaluate.connection import place_of
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.packets import Observer
-from ...trace.model.ranges import contains
-from ...trace.model.values import INTERNET, address_number
+from ...trace.model.ranges import Ranges, intersect, union
+from ...trace.model.values import network_ranges
 from .. import names
 from ..address_names import rules_of_chain
+from .exceptions import ExceptionRule, ExceptionSearch, is_exception
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections
-from .outcomes import (
-    ALL_PORTS,
-    GradedWay,
-    WayGrade,
-    answers_by_class,
-    certain_misses,
-    graded_ways,
-    masquerading_address,
-)
+from .outcomes import GradedWay, WayGrade, answers_by_class, certain_misses, graded_ways
 from .records import MISPLACED
 from .traced_node import TracedNode
 
@@ -60,7 +57,10 @@ _CONCERNS: dict[str, Callable[[IntendedConnection], bool]] = {
 class JumpPlaces:
     """One table of one family, with the rules that a run leaves."""
 
-    def __init__(self, node: NodeState, read_rules: Callable[[], RuleSet], table: str, backend: str) -> None:
+    def __init__(self, node: NodeState, read_rules: Callable[[], RuleSet], table: str, backend: str,
+                 may_overrule: bool, warnings: list[str]) -> None:
+        """``node``: the state before the run. ``may_overrule``: the user has accepted the loss of exceptions."""
+        self._may_overrule, self._warnings = may_overrule, warnings
         self._node, self._read_rules, self._name, self._backend = node, read_rules, table, backend
         self._traced = lru_cache(maxsize=None)(lambda with_services: TracedNode(
             node, RulesChange(self._rules, self._rules), self._entries, _SYSCTLS, with_services))
@@ -89,15 +89,18 @@ class JumpPlaces:
         default = 0 if jump.position == HEAD else len(foreign)
         try:
             traced = self._traced(shared.name in (names.PREROUTING, names.OUTPUT))
-            chain = _ParentChain(traced, self._table, jump, foreign, [
-                connection for connection in intended_connections(self._entries, traced.links)
-                if _CONCERNS[shared.name](connection)])
+            connections = list(filter(_CONCERNS[shared.name], intended_connections(self._entries, traced.links)))
+            chain = _ParentChain(traced, self._table, jump, foreign, connections)
+            exceptions = partial(
+                ExceptionSearch(traced, self._table, _masqueraded(self._entries), connections).among, foreign)
             has_rules = any(rules_of_chain(self._rules, self._name, target_of(rule))
                             for rule in rules_of_chain(self._rules, self._name, shared.name))
             if not traced.links.to_hosts or traced.rules.gaps or (has_rules and not chain.is_traced(default)):
                 return jump
-            best = chain.best_place(lowest) if jump.position == LAST and lowest < default else default
-            if current is not None and current != best:
+            best = default
+            if jump.position == LAST and lowest < default:
+                best = self._below_exceptions(chain, partial(exceptions, end=default), current, lowest)
+            if current is not None and current != best and not exceptions(current, best):
                 best = self._kept_or_moved(chain, shared, current, best)
         except NetfilterError:
             return jump
@@ -105,6 +108,35 @@ class JumpPlaces:
             return jump
         return jump._replace(position=BETWEEN, follows=frozenset(foreign[:best]),
                              precedes=frozenset(foreign[best:]).difference(foreign[:best]))
+
+    def _below_exceptions(self, chain: _ParentChain, exceptions_from: Callable[[int], list[ExceptionRule]],
+                          current: int | None, lowest: int) -> int:
+        """Return the best place in which no exception loses an effect that it has now."""
+        while True:
+            best = chain.best_place(lowest)
+            passed = exceptions_from(best)
+            working = [rule for rule in passed if current is None or current > rule.place
+                       or not intersect(rule.pods, self._masqueraded_before)]
+            if self._may_overrule:
+                self._warn(working, "because of insert_mode: overrule, Calico's jump takes the connections of {}")
+                return best
+            if not working:
+                self._warn(passed, "Calico's jump is above {}, and takes its connections. Move that rule directly into "
+                           "POSTROUTING, or accept this with insert_mode: overrule. Otherwise the jump can get another "
+                           "place after a flush")
+                return best
+            self._warn(working, "Calico's jump stays below {}, which would lose its connections. Move that rule "
+                       "directly into POSTROUTING, above the jump to its chain, or accept the loss with insert_mode: "
+                       "overrule")
+            lowest = working[0].place + 1
+
+    @cached_property
+    def _masqueraded_before(self) -> Ranges:
+        return _masqueraded(CalicoEntries.of(read_node_rules(self._node, self._rules.family)))
+
+    def _warn(self, rules: Sequence[ExceptionRule], text: str) -> None:
+        if rules:
+            self._warnings.append(f"{self._rules.family}: {text.format(place_of(rules[0].step))}")
 
     def _kept_or_moved(self, chain: _ParentChain, shared: SharedChain, current: int, best: int) -> int:
         if chain.has_same_effect(current, best):
@@ -114,6 +146,10 @@ class JumpPlaces:
                 f"{self._rules.family}: another program's rule in chain {shared.jumps[0].parent} takes the packets of "
                 f"{shared.name}")
         return best
+
+
+def _masqueraded(entries: CalicoEntries) -> Ranges:
+    return union(network_ranges(pool) for pool, is_masqueraded in entries.pools.items() if is_masqueraded)
 
 
 class _ParentChain:
@@ -169,10 +205,12 @@ class _ParentChain:
     def best_place(self, lowest: int) -> int:
         """Return the last place in which no rule overrules an entry, as far as any place from ``lowest`` on helps."""
         end = len(self._foreign)
+        if lowest == end:
+            return end
 
         def needed(connection: IntendedConnection, observer: Observer | None) -> int:
             helped = self._helped(self._ways(end, connection, observer), lowest, connection, observer)
-            places = [self._winner(way) for way in helped if not self._is_exception(way)]
+            places = [self._winner(way) for way in helped if not is_exception(self._traced, way)]
             return min((place for place in places if place >= lowest), default=end)
 
         return min((place for _connection, place in answers_by_class(self._connections, needed)), default=end)
@@ -188,14 +226,3 @@ class _ParentChain:
         place = self._table, self._jump.parent
         steps = [step for step in way.branch.all_steps() if (step.table, step.chain) == place]
         return steps[-1].position - 1 if steps else -1
-
-    def _is_exception(self, miss: GradedWay) -> bool:
-        connection, packets, branch = miss.connection, miss.packets, miss.branch
-        if connection.aim != Aim.GETS_SOURCE:
-            return False
-        internet = address_number(INTERNET[self._traced.rules.family])
-        typical = internet if contains(connection.destinations, internet) else connection.destinations[0]
-        if not contains(packets.destination, typical) or packets.destination_port != ALL_PORTS:
-            return True
-        is_masqueraded = bool(branch.new_source) and branch.packets.source == masquerading_address(self._traced, branch)
-        return not is_masqueraded and packets.source != connection.sources

@@ -17,7 +17,7 @@ from ...node_state.state import NodeState
 from ...reconcile.iptables.change import PlannedChange
 from ...trace.evaluate.rule_set import RuleSet
 from .. import names
-from ..options import INSERT, CalicoOptions
+from ..options import OVERRULE, CalicoOptions
 
 if TYPE_CHECKING:
     from ..effects.places import JumpPlaces
@@ -28,7 +28,7 @@ _CHAINS_OF_ENTRIES = (names.FIP_DNAT, names.FIP_SNAT, names.NAT_OUTGOING, names.
 
 
 def with_placed_jumps(options: CalicoOptions, node: NodeState, other_programs: Callable[[], Sequence[OtherProgram]],
-                      change: PlannedChange, rules_after: Callable[[], RuleSet]) -> DesiredState:
+                      warnings: list[str], change: PlannedChange, rules_after: Callable[[], RuleSet]) -> DesiredState:
     """Return the desired state with its jumps placed by their effect; the same object if Felix's places hold.
 
     ``change``: the plan for Felix's places. ``rules_after``: returns all rules of the family after that plan.
@@ -38,7 +38,8 @@ def with_placed_jumps(options: CalicoOptions, node: NodeState, other_programs: C
     @cache
     def places_in(table: str) -> JumpPlaces:
         from ..effects.places import JumpPlaces
-        return JumpPlaces(node, rules_after, table, change.state.current.tool.backend)
+        return JumpPlaces(node, rules_after, table, change.state.current.tool.backend,
+                          options.insert_mode == OVERRULE, warnings)
 
     def placed(table: str, shared: SharedChain) -> SharedChain:
         jump = shared.jumps[0]
@@ -68,7 +69,7 @@ def _choice(parent: Sequence[str], shared: SharedChain,
         default, lowest = len(foreign), _first_allowed_place(foreign)
     if current is not None and current < lowest:
         current = None
-    if options.insert_mode != INSERT:
+    if not options.inserts:
         lowest = default
     return None if lowest == default and current in (None, default) else (foreign, current, lowest)
 

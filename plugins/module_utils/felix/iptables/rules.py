@@ -11,7 +11,6 @@ from typing import NamedTuple
 from ...netfilter.model import APPEND, HEAD, IPV4, LAST
 from ...netfilter.rules.text import quote, target_of
 from .. import names
-from ..options import INSERT
 from ..rule import (
     IN,
     REJECT,
@@ -98,7 +97,7 @@ class IptablesSyntax(Syntax):
         # kube-proxy must clear its mark in POSTROUTING before Calico masquerades.
         if chain == names.POSTROUTING and self.options.version.postrouting_jump_last and not self.options.bpf:
             return LAST
-        return HEAD if self.options.insert_mode == INSERT else APPEND
+        return HEAD if self.options.inserts else APPEND
 
     def _parts(self, rule: Rule) -> list[_Part]:
         return [*(part for match in rule.matches for part in _match(match)), _target(rule.action, self.family)]
