@@ -253,7 +253,7 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
                                       Compared(result), window.changing, summary)
     else:
         result, services = comparison.compare(node)
-        if doubted := _with_export_doubt(comparison, node, result, with_diagnosis):
+        if doubted := _with_export_doubt(comparison, node, Compared(result, services), with_diagnosis, summary):
             return doubted
         if with_diagnosis:
             diagnosis = diagnose_node(comparison, node, Compared(result, services), summary=summary)
@@ -267,15 +267,14 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
     return audited._replace(unmatched=find_unmatched(services, window or Window(snapshot, (), start)))
 
 
-def _with_export_doubt(comparison: Comparison, node: NodeState, result: RunResult,
-                       with_diagnosis: bool) -> ModuleAudit | None:
+def _with_export_doubt(comparison: Comparison, node: NodeState, compared: Compared, with_diagnosis: bool,
+                       summary: Summary) -> ModuleAudit | None:
     """Return the audit of kube-proxy's rules if the age of the export is the cause of differences, or may be."""
     if not (comparison.exported_at and comparison.compares_services):
         return None
-    doubt = judge_export(result, node, comparison.exported_at, comparison.by_default)
+    doubt = judge_export(compared, node, comparison.exported_at, comparison.by_default, summary)
     if not doubt:
         return None
-    summary: Summary = {}
     lasting = comparison._replace(objects=_without_endpoints(comparison.objects, doubt.outdated))
     diagnosis = diagnose_node(lasting, node, Compared(doubt.result), doubt.outdated, summary) if with_diagnosis else []
     return ModuleAudit(comparison.module.name, doubt.result, diagnosis, summary=summary, fix_if_stale=doubt.fix,

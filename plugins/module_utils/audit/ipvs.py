@@ -91,7 +91,7 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
         found = {family: _without_additions(lines, node, additions) for family, lines in found.items()}
         warnings += additions.notes()
     warnings += cluster.warnings
-    return _result(sorted({*found[IPV4], *found[IPV6]}), desired, params, context), found
+    return _result(found, desired, params, context), found
 
 
 def desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[Message],
@@ -219,8 +219,9 @@ def _filled_sets(node: NodeState) -> set[str]:
     return set()
 
 
-def _result(found: Sequence[Difference], desired: Mapping[str, str], params: ProxyParams,
+def _result(by_family: Mapping[str, Sequence[Difference]], desired: Mapping[str, str], params: ProxyParams,
             context: RunContext) -> RunResult:
+    found = sorted({*by_family[IPV4], *by_family[IPV6]})
     if not found:
         return RunResult(PlanSummary(), timings=context.timer.timings)
     sides = {"removed": {one.removed for one in found} - {""}, "added": {one.added for one in found} - {""}}
@@ -228,7 +229,8 @@ def _result(found: Sequence[Difference], desired: Mapping[str, str], params: Pro
     summary = PlanSummary(True, (), counts, hashlib.sha256(ascii(found).encode()).hexdigest())
     cause = None if context.node.virtual_servers() else FLUSHED.message("there are no virtual servers on this node")
     is_older = is_older_state(sides["removed"], sides["added"], desired, _filled_sets(context.node))
-    differences = explain_kinds(params, context.node, summarize_kinds(found), cause, [is_older])
+    differences = explain_kinds(params, context.node, summarize_kinds(found), cause, [is_older],
+                                [family for family, lines in by_family.items() if lines])
     return RunResult(summary, [_diff(found, context.options.diff_limit)], timings=context.timer.timings,
                      differences=differences)
 

@@ -8,16 +8,20 @@ The rules look the same in both cases: complete, but for other endpoints and Ser
     export written ......... kube-proxy hears of a change ... it writes its rules     the export is old
     kube-proxy hears of its last change ......... export written                      the rules are stale
 
-The time of its last write alone proves nothing, because it also repeats its rules without the API server.
+The time of its last write alone proves nothing, because it also repeats its rules without the API server. Neither
+time says which object has changed, so the report also compares the nodes: see :class:`RulesAge`.
 """
 
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from ..diagnosis.summary import Fact, Summary
 from ..finding import UNKNOWN, WARNING, Code
-from ..kube_proxy.detect.running import SyncTimes, current_sync_times, has_metrics_port
+from ..kube_proxy.detect.running import SyncTimes, has_metrics_port, sync_times
+from ..kube_proxy.objects.cluster import Cluster
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import PlanSummary
 from ..reconcile.differences import STALE, Differences
@@ -25,6 +29,7 @@ from ..reconcile.drift import format_age
 from ..reconcile.owner import running_owners
 from ..reconcile.result import RunResult
 from .changes import services_in
+from .comparison import Compared
 
 _RENEW = "Export the cluster again, or let the audit read it with nodenet_cluster_api"
 EXPORT_OLD = Code("export-old", WARNING,
@@ -42,6 +47,23 @@ _START_SECONDS = 2
 _FRESH_SECONDS = 600
 #: A request reaches the node within so many seconds. A longer time is an offset of the clocks.
 _TRANSFER_SECONDS = 60
+#: A change reaches all nodes within so many seconds, and a healthy kube-proxy usually applies it within as many.
+_CHANGE_SECONDS = 2
+TOPIC = "age_of_rules"
+_MOST_NAMES = 200
+
+
+class RulesAge(NamedTuple):
+    """One family of a node whose kube-proxy has applied changes since the export. Times are seconds after that."""
+
+    #: When kube-proxy last heard of a change.
+    last_change: float
+    #: The rules should have all changes up to this time.
+    complete_until: float
+    #: The Services that differ from the export, as ``namespace/name``. None if there are too many.
+    differing: Sequence[str] | None
+    #: The service ports that the export has excused in this family, and that have the same endpoints on each node.
+    excused: Sequence[str]
 
 
 class ExportDoubt(NamedTuple):
@@ -60,35 +82,49 @@ def on_own_clock(exported_at: float, sent_at: float) -> float:
     return exported_at if 0 <= offset <= _TRANSFER_SECONDS else exported_at + offset
 
 
-def judge_export(result: RunResult, node: NodeState, exported_at: float, is_kept: bool) -> ExportDoubt | None:
+def judge_export(compared: Compared, node: NodeState, exported_at: float, is_kept: bool,
+                 summary: Summary) -> ExportDoubt | None:
     """Return the comparison of kube-proxy's rules without the differences that only the export has caused.
 
     None if the export is not their cause. ``exported_at``: seconds since 1970. ``is_kept``: the variables leave
-    the Services to kube-proxy.
+    the Services to kube-proxy. ``summary`` receives the node's :class:`RulesAge`.
     """
-    differences = result.differences
+    result, differences = compared.result, compared.result.differences
+    if compared.services and not (result.changed or result.error or result.not_compared):
+        _summarize(compared, node, sync_times(node, asks_again=False), exported_at, summary)
     if not (result.changed and differences) or differences.cause or not running_owners(node, has_services=True):
         return None
-    families, now = current_sync_times(node), time.time()
-    if any(_is_stuck(times, now) for times in families):
+    families = _times_unless_stuck(node)
+    if families is None:
         return None
     if STALE not in differences.kinds:
         return ExportDoubt(result, fix=_RENEW_FIRST) if _may_be_edit(differences, families, exported_at) else None
-    names, age = differences.kinds[STALE], format_age(now - exported_at)
-    if _is_ahead(families, exported_at):
+    names, age = differences.kinds[STALE], time.time() - exported_at
+    if families and _ahead(families, exported_at).keys() >= {*differences.families}:
+        _summarize(compared, node, families, exported_at, summary)
         finding = EXPORT_OLD.finding("the export is old: kube-proxy has applied later changes. Not compared", *names)
-    elif is_kept and not families and now - exported_at > _FRESH_SECONDS and not has_metrics_port(node):
-        finding = EXPORT_MAY_BE_OLD.finding(f"the export is {age} old, and kube-proxy does not tell whether its rules "
-                                            f"are newer. {_RENEW}. Not compared", *names)
+    elif is_kept and not families and age > _FRESH_SECONDS and not has_metrics_port(node):
+        finding = EXPORT_MAY_BE_OLD.finding(f"the export is {format_age(age)} old, and kube-proxy does not tell "
+                                            f"whether its rules are newer. {_RENEW}. Not compared", *names)
     else:
         return ExportDoubt(result, fix=_RENEW_FIRST)
     return ExportDoubt(RunResult(PlanSummary(), timings=result.timings, detected=result.detected,
                                  warnings=[*result.warnings, finding]), frozenset(services_in(names.names)))
 
 
-def _may_be_edit(differences: Differences, families: list[SyncTimes], exported_at: float) -> bool:
+def _may_be_edit(differences: Differences, families: Mapping[str, SyncTimes], exported_at: float) -> bool:
     """Return whether Services may have been edited since the export. That looks like an edit of their rules."""
-    return all("/" in name for name in differences.names) and (not families or _is_ahead(families, exported_at))
+    return all("/" in name for name in differences.names) and bool(not families or _ahead(families, exported_at))
+
+
+def _times_unless_stuck(node: NodeState) -> dict[str, SyncTimes] | None:
+    """Return kube-proxy's times; None if it is stuck. After a quiet minute, it also looks so while it writes."""
+    families = sync_times(node, asks_again=True)
+    if node.is_live and any(_is_stuck(times, time.time()) and time.time() - times.queued < _SYNC_LIMIT
+                            for times in families.values()):
+        time.sleep(_CHANGE_SECONDS)
+        families = sync_times(node, asks_again=True)
+    return None if any(_is_stuck(times, time.time()) for times in families.values()) else families
 
 
 def _is_stuck(times: SyncTimes, now: float) -> bool:
@@ -96,5 +132,29 @@ def _is_stuck(times: SyncTimes, now: float) -> bool:
     return not times.synced or (times.queued - times.synced > _START_SECONDS and now - times.synced > _SYNC_LIMIT)
 
 
-def _is_ahead(families: list[SyncTimes], exported_at: float) -> bool:
-    return any(min(times) > exported_at for times in families)
+def _ahead(families: Mapping[str, SyncTimes], exported_at: float) -> dict[str, SyncTimes]:
+    """Return the families in which kube-proxy has applied a change since the export."""
+    return {family: times for family, times in families.items() if min(times) > exported_at}
+
+
+def _summarize(compared: Compared, node: NodeState, families: Mapping[str, SyncTimes], exported_at: float,
+               summary: Summary) -> None:
+    if not (node.is_live and compared.services):
+        return
+    differences = compared.result.differences or Differences()
+    ports = sorted(name for name in differences.names if "/" in name)
+    differing = sorted(services_in(ports)) if len(ports) <= _MOST_NAMES else None
+    local = _selected_by_node(compared.services.clusters) if ports else set()
+    excused = [name for name in ports if name not in local][:_MOST_NAMES]
+    for family, times in _ahead(families, exported_at).items():
+        was_idle = times.queued <= times.synced <= node.created_at
+        until = max(times.queued, node.created_at - _CHANGE_SECONDS) if was_idle else node.created_at - _SYNC_LIMIT
+        Fact(TOPIC, RulesAge(times.queued - exported_at, until - exported_at, differing,
+                             excused if family in differences.families else [])).add_to(summary, family)
+
+
+def _selected_by_node(clusters: Mapping[str, Cluster]) -> set[str]:
+    """Return the service ports whose rules a change can alter on one node, and leave as they are on another."""
+    return {port.name for family, cluster in clusters.items() for port in cluster.ports[family]
+            if port.internal_policy_local or port.external_policy_local or any(
+                endpoint.zone_hints or endpoint.node_hints for endpoint in cluster.endpoints[family].get(port.key, ()))}

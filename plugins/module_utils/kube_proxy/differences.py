@@ -50,7 +50,7 @@ def explain_rules(params: ProxyParams, node: NodeState, changes: Sequence[Planne
         options_from_rules({one.state.desired.family: "".join(render_desired(one.state.desired).values())
                             for one in changed}), options_from_rules(current))
     return explain_kinds(params, node, summarize_differences(changed, chain_names.chain_titles, _owners), cause,
-                         map(is_older_state, changed))
+                         map(is_older_state, changed), [change.state.desired.family for change in changed])
 
 
 def explain_tables(params: ProxyParams, node: NodeState, kinds: Differences,
@@ -66,7 +66,8 @@ def explain_tables(params: ProxyParams, node: NodeState, kinds: Differences,
     cause = FLUSHED.message(f"the table does not exist: {', '.join(missing)}") if missing else (
         _other_version(params.layout, versions_from_tables(current.values()))
         or _other_option(options_from_tables(desired), options))
-    return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan))
+    return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan),
+                         [family for family, plan in plans.items() if plan])
 
 
 def _lacks_node_address(selected: Sequence[str], params: ProxyParams, node: NodeState) -> bool:
@@ -77,12 +78,12 @@ def _lacks_node_address(selected: Sequence[str], params: ProxyParams, node: Node
 
 
 def explain_kinds(params: ProxyParams, node: NodeState, kinds: Differences, cause: Finding | None,
-                  are_older: Iterable[bool]) -> Differences:
+                  are_older: Iterable[bool], families: Sequence[str]) -> Differences:
     """Return the differences by kind, with the names of service ports and of chains that no Service has.
 
     ``cause`` is there if the node's name, an option, the version or a flush explains differences. If the rules are
     those of an older state of the cluster, the only kind is ``stale``, and ``last_sync`` tells when kube-proxy last
-    updated them.
+    updated them. ``families``: those that differ.
     """
     if cause is None or cause.code != FLUSHED.name:
         cause = _other_name(node_name_of(params.node_name), node) or cause
@@ -91,7 +92,8 @@ def explain_kinds(params: ProxyParams, node: NodeState, kinds: Differences, caus
     if not all(are_older):
         return kinds
     # Sets that all services share only follow them.
-    stale = Differences({STALE: Names.of([name for name in kinds.names if "/" in name] or kinds.names)})
+    stale = Differences({STALE: Names.of([name for name in kinds.names if "/" in name] or kinds.names)},
+                        families=families)
     return stale if params.saves else _with_age(stale, node)
 
 

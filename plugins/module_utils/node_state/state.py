@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, TypeVar
@@ -43,6 +44,8 @@ class NodeState:
     bundle = ""
 
     def __init__(self) -> None:
+        #: Seconds since 1970. No part of a live node is older.
+        self.created_at = time.time()
         #: The small parts that are known so far, by key, as values that JSON can hold.
         self.facts: dict[str, Any] = {}
         #: How parts were read, where that is unusual.

@@ -41,6 +41,8 @@ class Differences(NamedTuple):
     #: For stale rules: when kube-proxy last updated them, in seconds since 1970, or else why that is unknown.
     last_sync: float | None = None
     proxy: str = ""
+    #: For stale rules: the address families that have them. Only the node knows that.
+    families: Sequence[str] = ()
 
     @property
     def names(self) -> set[str]:

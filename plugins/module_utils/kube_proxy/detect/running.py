@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...netfilter.kernel.programs import PROXY_PROGRAMS, OtherProgram
+from ...netfilter.model import FAMILIES
 from ...node_state.local_http import http_get
 from ...node_state.part import Part
 from ...node_state.parts.listeners import NODE_LISTENERS
@@ -89,16 +90,17 @@ def last_sync(node: NodeState) -> float | None:
     return max(map(float, _synced(node.read(PROXY_ANSWERS).get("/metrics", ""))), default=None)
 
 
-def current_sync_times(node: NodeState) -> list[SyncTimes]:
-    """Return the times of each family; none if kube-proxy does not answer.
+def sync_times(node: NodeState, asks_again: bool) -> dict[str, SyncTimes]:
+    """Return the times by family; none if kube-proxy does not answer. Older ones have one value for both families.
 
-    A live node is asked again, because its first answer can be older than the rules that were read.
+    ``asks_again``: do not use the first answer of a live node, which can be older than the rules that were read.
     """
-    answers = _ask(node.programs(PROXY_PROGRAMS)) if node.is_live else node.read(PROXY_ANSWERS)
+    answers = _ask(node.programs(PROXY_PROGRAMS)) if asks_again and node.is_live else node.read(PROXY_ANSWERS)
     times = {(family, bool(is_queued)): float(value)
-             for is_queued, family, value in _sync_times(answers.get("/metrics", ""))}
+             for is_queued, labels, value in _sync_times(answers.get("/metrics", ""))
+             for family in [named for named in FAMILIES if named in labels.lower()] or FAMILIES}
     synced = {family: times.get((family, False), 0) for family, _is_queued in times}
-    return [SyncTimes(times.get((family, True), time), time) for family, time in synced.items()]
+    return {family: SyncTimes(times.get((family, True), time), time) for family, time in synced.items()}
 
 
 def has_metrics_port(node: NodeState) -> bool:

@@ -12,7 +12,7 @@ from ansible.utils.display import Display
 from ....module_utils.diagnosis.check import failure_of, tracebacks_to
 from ....module_utils.diagnosis.summary import Summary
 from ....module_utils.finding import Finding, merge_subjects
-from . import agents, egress, floating_ips, mtu, tunnel_ends
+from . import agents, egress, floating_ips, mtu, old_export, tunnel_ends
 from .check import AcrossCheck, Summaries
 
 CHECKS: tuple[AcrossCheck, ...] = (
@@ -21,6 +21,7 @@ CHECKS: tuple[AcrossCheck, ...] = (
     egress.CHECK,
     agents.CHECK,
     floating_ips.CHECK,
+    old_export.CHECK,
 )
 
 

@@ -14,11 +14,12 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.audit import old_export
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.all_checks import findings_across
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import ClusterWorkloads
 from support.drivers.audits import alarms, audit_request
 from support.fakes.programs import kube_proxy, process, running
 from support.harness.waiting import wait_until
-from support.samples.builders import endpoint_slice, kubernetes_node, service
+from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 PROXY, WEB, HOUR = "kube_nat_chains", "default/web:http", 3600
 NODE = kubernetes_node("node1")
@@ -41,18 +42,24 @@ def write(node, folder, items):
     assert not result.get("failed"), result["msg"]
 
 
-def audit(node, items, export_age=1):
-    """Return the findings that are more than a remark about the test's node, by code."""
+def result_of(node, items, export_age):
     request = audit_request(items)._replace(by_default=[PROXY], workloads=ClusterWorkloads(items).of_node("node1"),
                                             exported_at=time.time() - export_age, sent_at=time.time())
-    result = unpack(node.run_module(node_audit, {"request": pack(request)})["response"])["modules"][PROXY]
+    return unpack(node.run_module(node_audit, {"request": pack(request)})["response"])["modules"][PROXY]
+
+
+def audit(node, items, export_age=1):
+    """Return the findings that are more than a remark about the test's node, by code."""
+    result = result_of(node, items, export_age)
     return {finding["code"]: finding for finding in result["findings"]
             if finding["code"] in alarms(result) and finding["code"] not in ("proxy-silent", "conntrack-timeout")}
 
 
-def metrics(queued_age, synced_age):
-    now, line = time.time(), 'kubeproxy_sync_proxy_rules_last_{}timestamp_seconds{{ip_family="IPv4"}} {:.10e}\n'
-    return {"/metrics": line.format("queued_", now - queued_age) + line.format("", synced_age and now - synced_age)}
+def metrics(queued_age, synced_age, family="IPv4"):
+    now, line = time.time(), 'kubeproxy_sync_proxy_rules_last_{}timestamp_seconds{} {:.10e}\n'
+    labels = f'{{ip_family="{family}"}}' if family else ""
+    return {"/metrics": line.format("queued_", labels, now - queued_age)
+            + line.format("", labels, synced_age and now - synced_age)}
 
 
 def flush(node):
@@ -119,6 +126,40 @@ def test_a_kube_proxy_that_is_behind_is_no_old_export(nft_node, tmp_path, queued
     write(nft_node, tmp_path, BEFORE)
     with kube_proxy(nft_node, tmp_path, metrics(queued_age, synced_age)):
         assert audit(nft_node, AFTER, HOUR).keys() == {"stale", "not-delivered"}
+
+
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize(("family", "code"), [("IPv6", "stale"), ("", "export-old")])
+def test_a_later_change_excuses_only_its_own_family(proxy_node, tmp_path, family, code):
+    write(proxy_node, tmp_path, AFTER)
+    pages = metrics(100, 99, family)
+    if family:
+        pages["/metrics"] += metrics(2 * HOUR, 1)["/metrics"]
+    with kube_proxy(proxy_node, tmp_path, pages):
+        assert audit(proxy_node, BEFORE, HOUR).keys() & {"stale", "export-old"} == {code}
+
+
+@pytest.mark.sampled(every=5)
+@pytest.mark.parametrize(("policy", "other_has", "other_age", "own_age", "is_stale"), [
+    ("Cluster", "10.244.1.5", 100, 100, True), ("Cluster", "10.244.1.6", 100, 100, False),
+    ("Local", "10.244.1.5", 100, 100, False), ("Cluster", "10.244.1.5", 2 * HOUR, 100, False),
+    ("Cluster", "10.244.1.5", 100, 0.001, False)],
+    ids=["other-matches", "other-differs-too", "local-endpoints", "other-heard-nothing", "changed-between-the-reads"])
+def test_a_node_that_matches_the_export_ends_the_excuse(nft_node, tmp_path, policy, other_has, other_age, own_age,
+                                                        is_stale):
+    def objects(address):
+        return [NODE, service(internalTrafficPolicy=policy), endpoint_slice(endpoint(address, node="node1"))]
+
+    summaries, exported_at = {}, time.time() - HOUR
+    for name, address, age in (("other", other_has, other_age), ("own", "10.244.1.6", own_age)):
+        write(nft_node, tmp_path, objects(address))
+        with kube_proxy(nft_node, tmp_path, metrics(age, age)):
+            result = result_of(nft_node, objects("10.244.1.5"), time.time() - exported_at)
+        summaries[name] = {**result["summary"], "node": name}
+    assert "export-old" in alarms(result)
+    stale = {host: finding.subject for host, findings in findings_across(summaries).items() for finding in findings
+             if finding.code == "stale"}
+    assert stale == ({"own": (WEB,)} if is_stale else {})
 
 
 @pytest.mark.slow
