@@ -32,6 +32,9 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Enter the command in the log
+      ansible.builtin.import_tasks: ../roles/node/tasks/enter_command.yml
+
     - name: Gather facts if a variable uses them
       ansible.builtin.import_tasks: tasks/gather_facts.yml
 

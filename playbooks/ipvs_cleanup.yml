@@ -17,6 +17,9 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Enter the command in the log
+      ansible.builtin.import_tasks: ../roles/node/tasks/enter_command.yml
+
 - name: Clean up after IPVS mode
   hosts: "{{ fleet_hosts }}"
   strategy: linear

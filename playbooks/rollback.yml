@@ -24,6 +24,9 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Enter the command in the log
+      ansible.builtin.import_tasks: ../roles/node/tasks/enter_command.yml
+
     - name: Gather facts if a variable uses them
       ansible.builtin.import_tasks: tasks/gather_facts.yml
       vars:
@@ -33,7 +36,6 @@
     - name: Start the run
       nodenet_start:
       run_once: true
-      register: fleet_start
 
     - name: Read the runs of the node
       metal.nodenet.commit_guard:
@@ -48,7 +50,6 @@
         run: "{{ query('nodenet_variable', 'nodenet_rollback_run')[0] }}"
         dir: "{{ fleet_dir }}"
         status_variable: fleet_status
-        reading_began: "{{ fleet_start.time }}"
       run_once: true
       register: fleet_selection
 

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import time
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.result import begin_result
@@ -19,11 +18,11 @@ class ActionModule(Step):
     """Begin the result, and check the variables of all hosts."""
 
     def step(self) -> dict[str, Any]:
-        """Return the time."""
+        """Return an empty result."""
         playbook, is_check = self.variables.raw[PLAYBOOK], bool(self._task.check_mode)
         # A check of the role ends with its summary.
         if playbook == "rollback" or not is_check:
             begin_result(playbook, self.variables.get("ansible_play_hosts_all"), self.variables, is_check)
         check_variables(self.variables, self._task, self._loader, is_window=playbook == "apply",
                         only=OF_ROLLBACK if playbook == "rollback" else None)
-        return {"time": time.time()}
+        return {}

@@ -127,19 +127,23 @@ PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")
+COMMAND_LOG = Format("log of commands")
+#: These three are only read. The log takes their content, and replaces them.
 LAST_RUN = Format("last run")
 FAILED_ATTEMPTS = Format("failed attempts")
+UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 2 adds ``command``, ``started``, ``guards`` and ``notes``, and ``ended`` is null while the command runs.
 #: Version 3 adds ``controller``, ``state_dir`` and ``python`` to the guards. In older files they are unknown.
 #: Version 4 adds ``id``, ``undo``, ``earlier`` and more fields of ``SavedResult``. That class derives from the outcomes
 #: of an older file what is still open.
+#: Version 5 adds ``sequence`` and ``refers_to``, each with a default. A file in ``runs`` has nothing in ``earlier``.
 WRITE_RESULT = Format("result of a write", [
     lambda old: {**old, "command": None, "started": None, "guards": None, "notes": []},
     lambda old: {**old, "guards": old["guards"] and [
         {**guard, "controller": "", "state_dir": None, "python": None} for guard in old["guards"]]},
     lambda old: {**old, "id": None, "undo": None, "earlier": []},
+    dict,
 ], key="result_format")
-UNDONE_CHANGES = Format("changes that were rolled back")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
 #: Version 3 lists the tables that have native rules.
 #: Version 4 adds parts and fields as version 2 does, such as WireGuard peers and BGP sessions.

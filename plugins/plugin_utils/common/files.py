@@ -58,6 +58,15 @@ def make_report_folder(path: str | Path) -> None:
             write_private(str(folder / ".gitignore"), _GITIGNORE.encode())
 
 
+def remove_empty_report_folder(path: str, *own_files: str) -> None:
+    """Remove a directory of :func:`make_report_folder` that has only these files."""
+    with suppress(OSError):
+        if {*os.listdir(path)} <= {".gitignore", *own_files}:
+            for name in os.listdir(path):
+                os.unlink(os.path.join(path, name))
+            os.rmdir(path)
+
+
 def write_private(path: str, data: bytes) -> None:
     """Write a file atomically, with access for the current user only."""
     # mkstemp does not follow links that other users could have created in the directory.

@@ -2,6 +2,9 @@
 - name: Check the version of ansible-core
   ansible.builtin.import_tasks: ../../node/tasks/check_ansible.yml
 
+- name: Enter the command in the log
+  ansible.builtin.import_tasks: ../../node/tasks/enter_command.yml
+
 - name: Install or remove the program that follows the cluster
   tags: [nodenet, follow]
   block:

@@ -4,6 +4,9 @@
 - name: Check the version of ansible-core
   ansible.builtin.import_tasks: check_ansible.yml
 
+- name: Enter the command in the log
+  ansible.builtin.import_tasks: enter_command.yml
+
 - name: Look at the node
   metal.nodenet._change_step:
     step: look

@@ -37,6 +37,8 @@ class CommandBegun(JournalRecord):
     #: The files of the inventory, and all its hosts.
     inventory: Sequence[str] = ()
     inventory_hosts: Sequence[str] = ()
+    #: The ``sequence`` of the last result that was saved before it.
+    sequence: int = 0
 
 
 @dataclass(frozen=True)

@@ -33,6 +33,8 @@ class CommandResult:
     #: Its first such record. That has no command if there is no table.
     begin: records.CommandBegun = records.CommandBegun("", ())
     is_ended: bool = False
+    #: Whether Ansible has ended without a failure, also in the other tasks and plays of the user.
+    has_succeeded: bool = False
     #: All hosts with an entry, and the outcome of those in the table.
     hosts: dict[str, HostProgress] = field(default_factory=lambda: defaultdict(HostProgress))
     outcomes: dict[str, Outcome] = field(default_factory=dict)
@@ -54,7 +56,7 @@ class CommandResult:
         """Whether the command has ended, and has done all its work."""
         done = outcomes.DESIRED if self.begin.command in WRITES else (*outcomes.DESIRED, outcomes.ROLLED_BACK)
         results = {outcome.result for outcome in self.outcomes.values()}
-        return self.is_ended and not self.reason and results <= {*done} and results != {outcomes.SKIPPED}
+        return self.has_succeeded and results <= {*done} and results != {outcomes.SKIPPED}
 
     def run_ids(self) -> list[str]:
         """Return the runs that some node may know, the oldest first."""
@@ -149,6 +151,7 @@ class _Reader:
         if self._has_succeeded:
             result.handlers = {}
         self._has_succeeded &= not result.reason
+        result.has_succeeded = self._has_succeeded
         for name in self._listed:
             host = result.hosts[name]
             if name in batch.members and batch.unconfirmed and not result.is_ended:

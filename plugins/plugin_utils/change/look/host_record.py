@@ -44,7 +44,7 @@ class HostRecord:
     host: str
     #: The names of the uses of a role that the host has begun. The last is the current one.
     reviews: list[str] = field(default_factory=list)
-    #: Where the controller keeps its records of runs, and under which name it notes a failure; empty if it notes none.
+    #: Where the controller keeps its records of runs, and the name of the command; empty if it writes nothing.
     folder: str = ""
     command: str = ""
     #: None until the variables have been read.

@@ -67,7 +67,7 @@ def role_uses() -> list[RoleUse]:
         return []
     running = list(playbook.plays).index(playbook.play)
     return [RoleUse(play, task, position - running) for position, play in enumerate(playbook.plays)
-            for task in _tasks(play.compile()) if _begins_review(task)]
+            for task in tasks_in(play.compile()) if _begins_review(task)]
 
 
 def later_hosts(uses_so_far: int) -> list[str]:
@@ -82,9 +82,10 @@ def serial_batches() -> list[dict[str, int]]:
     return list(filter(None, (use.batches() for use in role_uses() if use.distance >= 0)))
 
 
-def _tasks(items: Iterable[Any]) -> Iterator[Any]:
+def tasks_in(items: Iterable[Any]) -> Iterator[Any]:
+    """Yield the tasks of blocks, without those that only run after a failure."""
     for item in items:
-        yield from _tasks([*item.block, *item.always]) if isinstance(item, Block) else [item]
+        yield from tasks_in([*item.block, *item.always]) if isinstance(item, Block) else [item]
 
 
 def _begins_review(task: Any) -> bool:

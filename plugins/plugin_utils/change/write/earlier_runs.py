@@ -7,16 +7,13 @@ from __future__ import annotations
 
 import hashlib
 import json
-import os
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any
 
 from ....module_utils.agent.commit_confirm.guard import format_time
-from ....module_utils.stored.format import NewerFormatError, StateError
-from ....module_utils.stored.formats import UNDONE_CHANGES
-from ...common.files import write_private
+from ....module_utils.stored.format import StateError
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.variables.settings import KUBE_PROXY
@@ -24,27 +21,17 @@ from ..look.modules import NodeModules
 from ..pin.module_changes import change_keys
 from ..records.host_changes import HostChanges
 from .armed_guards import note_guard
+from .saved.log import UndoneChange, edited_log, read_log
 
-_FILE = "rolled-back.json"
-_KEPT = 20
 #: Begins the mark that also depends on the endpoints of all Services.
 _ALL_RULES = "rules-"
+_UNKNOWN = "whether this change was rolled back before is unknown"
 
 
-class UndoneChange(NamedTuple):
-    """A change that a run has rolled back."""
-
-    run_id: str
-    #: Seconds since the epoch.
-    time: float
-    hosts: Sequence[str]
-    reason: str
-    marks: Sequence[str]
-
-    def is_repeated_by(self, marks: Collection[str]) -> bool:
-        """Return whether a host has all its edits again. Moved pods count only if there was nothing else."""
-        edits = [mark for mark in self.marks if not mark.startswith(_ALL_RULES)]
-        return bool(self.marks) and all(mark in marks for mark in edits or self.marks)
+def _is_repeated(change: UndoneChange, marks: Collection[str]) -> bool:
+    """Return whether a host has all edits of a change again. Moved pods count only if there was nothing else."""
+    edits = [mark for mark in change.marks if not mark.startswith(_ALL_RULES)]
+    return bool(change.marks) and all(mark in marks for mark in edits or change.marks)
 
 
 def marks_of(modules: Sequence[ModuleResult]) -> list[str]:
@@ -67,36 +54,16 @@ def note_outcomes(folder: str, run_id: str, undone: Mapping[str, tuple[Sequence[
 
     ``undone``: the marks and the reason by host. ``confirmed``: the marks by host.
     """
-    known: list[UndoneChange] = []
-    try:
-        known = _read(folder)
-    except NewerFormatError:
-        raise
-    except StateError:
-        # A damaged file is replaced.
-        os.unlink(os.path.join(folder, _FILE))
-    changes = [change for change in known
-               if not all(change.is_repeated_by(confirmed.get(host, ())) for host in change.hosts)]
-    hosts_by_change: dict[tuple[tuple[str, ...], str], list[str]] = {}
-    for host, (marks, reason) in undone.items():
-        if marks:
-            hosts_by_change.setdefault((tuple(marks), reason), []).append(host)
-    changes += [UndoneChange(run_id, time.time(), hosts, reason, marks)
-                for (marks, reason), hosts in hosts_by_change.items()]
-    if changes != known:
-        content = UNDONE_CHANGES.stamp({"changes": [change._asdict() for change in changes[-_KEPT:]]})
-        write_private(os.path.join(folder, _FILE), json.dumps(content).encode())
-
-
-def _read(folder: str) -> list[UndoneChange]:
-    path = os.path.join(folder, _FILE)
-    try:
-        with open(path, encoding="utf-8") as file:
-            return [UndoneChange(**change) for change in UNDONE_CHANGES.read(json.load(file), path)["changes"]]
-    except (FileNotFoundError, NotADirectoryError):
-        return []
-    except (OSError, ValueError, KeyError, TypeError) as error:
-        raise StateError(f"{path} cannot be read: {error!r}. Remove it") from None
+    with edited_log(folder) as log:
+        known = {host for change in log.rolled_back if change.run_id == run_id for host in change.hosts}
+        hosts_by_change: dict[tuple[tuple[str, ...], str], list[str]] = {}
+        for host, (marks, reason) in undone.items():
+            if marks and host not in known:
+                hosts_by_change.setdefault((tuple(marks), reason), []).append(host)
+        log.rolled_back = [change for change in log.rolled_back
+                           if not all(_is_repeated(change, confirmed.get(host, ())) for host in change.hosts)]
+        log.rolled_back += [UndoneChange(run_id, time.time(), hosts, reason, marks)
+                            for (marks, reason), hosts in hosts_by_change.items()]
 
 
 def rollback_warnings(folder: str, marks: Collection[str]) -> list[str]:
@@ -104,9 +71,12 @@ def rollback_warnings(folder: str, marks: Collection[str]) -> list[str]:
     if not (folder and marks):
         return []
     try:
-        repeated = [change for change in _read(folder) if change.is_repeated_by(marks)]
+        log = read_log(folder)
     except StateError as error:
-        return [f"whether this change was rolled back before is unknown: {error}"]
+        return [f"{_UNKNOWN}: {error}"]
+    if log.problem:
+        return [f"{_UNKNOWN}: {log.problem}"]
+    repeated = [change for change in log.rolled_back if _is_repeated(change, marks)]
     of_last_run = [change for change in repeated if change.run_id == repeated[-1].run_id]
     reasons = ". ".join(f"{compact_hosts(change.hosts)}: {change.reason}" for change in of_last_run)
     return [f"this change was rolled back at {format_time(change.time)}, in run {change.run_id}. {reasons}"

@@ -35,14 +35,15 @@ from ..journal import outcomes
 from ..journal.entries import JournalEntry, all_entries, enter, saving_lock
 from ..journal.outcomes import OutcomeTable
 from ..journal.records import CommandBegun, CommandEnded, Left, Reported
-from ..journal.result import APPLY, CommandResult, result_of
+from ..journal.result import APPLY, ROLLBACK, CommandResult, result_of
 from ..records.statistics import write_statistics
 from .armed_guards import console_lines, describe_guards, own_guards
 from .earlier_runs import note_outcomes
-from .runs import attempts_directory, new_run_id
+from .run_ids import new_run_id
+from .runs import enter_command, enter_failure, log_directory
 from .saved.content import SavedResult, unfinished_hosts
 from .saved.earlier import with_earlier
-from .saved.files import folder_lock, last_result, save_result
+from .saved.files import folder_lock, last_result, remove_last_result, save_result
 from .saved.markdown import result_markdown, undo_lines, unfinished_text
 from .trials.batch import take_senders
 from .trials.results import summarise_trials, trial_data
@@ -66,13 +67,23 @@ class LastLines(NamedTuple):
 
 
 def begin_result(command: str, hosts: Sequence[str], variables: Variables, is_check: bool = False) -> None:
-    """Let the command end with a result for these hosts, which is saved at once."""
-    folder = "" if is_check else attempts_directory(variables, may_create_default=True)
-    is_wanted = command == APPLY or bool(attempts_directory(variables, may_create_default=False))
-    inventory = [os.path.realpath(source) for source in context.CLIARGS.get("inventory") or C.DEFAULT_HOST_LIST]
-    enter(CommandBegun(command, hosts, is_check, time.time(), folder, is_wanted, new_run_id(), inventory,
-                       variables.raw["groups"]["all"]))
+    """Enter the command in the log, and let it end with a result for these hosts, which is saved at once."""
+    folder = "" if is_check else log_directory(variables)
+    enter_command(folder, command)
+    is_wanted = command == APPLY or bool(log_directory(variables, must_exist=True))
+    begun = command_begun(command, hosts, folder, variables.raw["groups"]["all"])
+    enter(replace(begun, is_check=is_check, is_wanted=is_wanted))
     save_running_result()
+
+
+def command_begun(command: str, hosts: Sequence[str], folder: str, inventory_hosts: Sequence[str]) -> CommandBegun:
+    """Return the first record of a result."""
+    inventory = [os.path.realpath(source) for source in context.CLIARGS.get("inventory") or C.DEFAULT_HOST_LIST]
+    last = None
+    with suppress(OSError, StateError):
+        last = last_result(folder) if folder else None
+    return CommandBegun(command, hosts, time=time.time(), folder=folder, result_id=new_run_id(), inventory=inventory,
+                        inventory_hosts=inventory_hosts, sequence=last.sequence if last else 0)
 
 
 def save_running_result() -> None:
@@ -178,7 +189,7 @@ def _running_undo_advice(result: CommandResult) -> Iterator[str]:
 
 
 def _folder_of(result: CommandResult) -> str:
-    """Return where a result is saved. A role without changes creates no directory that the user has not named."""
+    """Return where a result is saved. A role without changes does not miss a default that cannot be created."""
     return result.begin.folder if result.runs or result.begin.is_wanted else ""
 
 
@@ -187,6 +198,8 @@ def _save_last(result: CommandResult, own: SavedResult) -> tuple[SavedResult, li
     folder = _folder_of(result)
     if not folder:
         return own, []
+    if not own.complete and result.begin.command != ROLLBACK:
+        enter_failure(folder, result.begin.command)
     try:
         saved, path = save(result, own)
         if result.is_write:
@@ -202,7 +215,10 @@ def _save_last(result: CommandResult, own: SavedResult) -> tuple[SavedResult, li
 
 
 def save(result: CommandResult, own: SavedResult) -> tuple[SavedResult, str]:
-    """Return what is saved, and the path of the Markdown. Raises ``OSError`` and ``StateError``."""
+    """Return what is saved, and the path of the Markdown. Raises ``OSError`` and ``StateError``.
+
+    If the files cannot be written, those that they would replace are removed: no reader may take them for this result.
+    """
     folder = result.begin.folder
     with folder_lock(folder):
         saved = with_earlier(own, result, last_result(folder))
@@ -211,4 +227,8 @@ def save(result: CommandResult, own: SavedResult) -> tuple[SavedResult, str]:
         steps = [*own.notes, *describe_guards(guards, result), *_stranded(result), *own.advice]
         has_written = bool(own.run_ids or _hosts_with(result, *_WRITTEN))
         names = list(result.runs) or [result.begin.result_id]
-        return saved, save_result(folder, saved, result_markdown(saved, steps), names, has_written)
+        try:
+            return saved, save_result(folder, saved, lambda shown: result_markdown(shown, steps), names, has_written)
+        except OSError:
+            remove_last_result(folder)
+            raise

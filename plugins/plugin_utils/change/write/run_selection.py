@@ -16,7 +16,7 @@ from ....module_utils.agent.commit_confirm.guard import CONFIRMATION, ROLLED_BAC
 from ....module_utils.agent.commit_confirm.history import ARMED
 from ....module_utils.agent.commit_confirm.writes import OBJECTS, SYSCTLS, has_undo
 from ...common.report.host_ranges import compact_hosts
-from .runs import FailedAttempt, time_in
+from .run_ids import time_in
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"
@@ -65,12 +65,9 @@ class Choice(NamedTuple):
 
 
 class FleetRuns:
-    """The runs of all nodes that were read. ``gathered``: the result of ``commit_guard`` by host.
+    """The runs of all nodes that were read. ``gathered``: the result of ``commit_guard`` by host."""
 
-    ``reading_began``: the time of the controller before it read the first node. The default is now.
-    """
-
-    def __init__(self, gathered: Mapping[str, Mapping[str, Any]], reading_began: float | None = None) -> None:
+    def __init__(self, gathered: Mapping[str, Mapping[str, Any]]) -> None:
         self._runs: dict[str, list[Run]] = {host: list(result["runs"]) for host, result in gathered.items()}
         self._later_changes = {host: result["since_last_run"]["changes"] for host, result in gathered.items()}
         now, times = time.time(), defaultdict(list)
@@ -82,52 +79,67 @@ class FleetRuns:
         #: By run id: the time of the controller if the id has it, and that of the nodes.
         self._times = {run_id: (time_in(run_id) or median_low(seen), median_low(seen))
                        for run_id, seen in times.items()}
-        #: By run id: the earliest and the latest time of this controller at which its first guard can have been armed.
-        self._first_guard = {run_id: (min(seen) - (now - (reading_began or now)), min(seen))
-                             for run_id, seen in times.items()}
 
     def describe(self, run_id: str) -> str:
         """Return the name and the time of a run."""
         return f"run {run_id} of {format_time(self._times[run_id][0])}" if run_id else "a run of an earlier release"
 
-    def newest(self, unread: Collection[str] = (), elsewhere: str = "") -> str:
+    def newest(self, unread: Collection[str] = ()) -> str:
         """Return the id of the newest run, also if it is rolled back. Raises ``SelectionError`` if that is unknown.
 
-        ``unread``: hosts that could not be read. ``elsewhere``: a run on a host that ``--limit`` leaves out.
+        ``unread``: hosts that could not be read.
         """
-        newest = self._newest_known()
-        known = f" The newest run on the other nodes is {self.describe(newest)}." if newest else ""
-        if unread:
-            raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
-                                 newest)
+        newest = self.newest_known()
+        self.check_all_read(unread, newest)
         if not newest and any(self._runs.values()):
             raise SelectionError("The nodes do not know the name of their last run.", LAST_PER_NODE)
         if not newest:
             raise SelectionError("There is no previous state to roll back to: no run with a guard has changed a node. "
                                  f"To take another change back, {RESTORE_VARIABLES}.")
-        if elsewhere not in self._times and time_in(elsewhere) >= int(self._times[newest][0]):
-            raise SelectionError(f"The newest run, {elsewhere}, was on nodes that --limit leaves out.{known}", newest)
         return newest
 
-    def _newest_known(self) -> str:
+    def check_all_read(self, unread: Collection[str], selected: str) -> None:
+        """Raise ``SelectionError`` if hosts could not be read. ``selected``: the run that the others would undo."""
+        if unread:
+            selected = selected or self.newest_known()
+            known = f" The newest run on the other nodes is {self.describe(selected)}." if selected else ""
+            raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
+                                 selected)
+
+    def describe_newest(self) -> str:
+        """Return a sentence about the newest run, to follow another one; an empty text if there is no run."""
+        newest = self.newest_known()
+        return f" The newest run on these nodes is {self.describe(newest)}." if newest else ""
+
+    def newest_of(self, run_ids: Sequence[str]) -> str:
+        """Return the last of these runs that a node can undo, or else the last that one knows; empty if none is."""
+        undoable = {run_id for host in self._runs for run_id in self.undoable(host)}
+        return next((run_id for known in (undoable, self._times) for run_id in reversed(run_ids) if run_id in known), "")
+
+    def later_than(self, run_id: str, logged: Collection[str]) -> str:
+        """Return the newest run after this one that is not among the ``logged`` ones; empty if there is none.
+
+        The order on a node is certain. If no node has both runs, the ages that the nodes report decide.
+        """
+        before, after = set(), set()
+        for runs in self._runs.values():
+            ids = [run["run_id"] for run in runs]
+            if run_id in ids:
+                before.update(ids[:ids.index(run_id)])
+                after.update(ids[ids.index(run_id):])
+        others = {run["run_id"] for runs in self._runs.values() for run in runs
+                  if run["run_id"] and run["run_id"] not in logged and not _kept_writes(run)}
+        later = [other for other in others - before if other in after or self._times[other][1] > self._times[run_id][1]]
+        return max(later, key=lambda other: self._times[other][1], default="")
+
+    def newest_known(self) -> str:
+        """Return the id of the newest run that a node knows; empty if there is none."""
         # The order on a node is certain. Times decide only between runs that no node has seen both of.
         # A run that has only stored newer objects does not hide the last change.
         by_host = [[run["run_id"] for run in runs if _kept_writes(run) != [OBJECTS]] for runs in self._runs.values()]
         candidates = self._times.keys() & {run_id for ids in by_host for run_id in ids} or self._times.keys()
         followed = {run_id for ids in by_host for run_id in ids if run_id != ids[-1]}
         return max(candidates - followed or candidates, key=self._times.__getitem__, default="")
-
-    def is_before(self, run_id: str, attempt: FailedAttempt, own_run_id: str = "") -> bool:
-        """Return whether a run began before a failed attempt. ``own_run_id``: the last run of this controller."""
-        if run_id not in self._times:
-            return False
-        # An id has whole seconds. That of the attempt itself is not before it.
-        by_id = time_in(run_id) < int(attempt.time)
-        if run_id == own_run_id:
-            return by_id
-        # The clock of another controller can be wrong, so its id decides only what the nodes leave open.
-        earliest, latest = self._first_guard[run_id]
-        return latest < attempt.time or (earliest < attempt.time and by_id)
 
     def choose(self, selected: str) -> dict[str, Choice]:
         """Return what to do on each node to undo a run, or ``LAST_PER_NODE``. Raises ``SelectionError``."""

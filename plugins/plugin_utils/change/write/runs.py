@@ -1,57 +1,28 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Names the guarded runs, and notes the last one on the controller.
-
-The nodes know only the runs that have armed a guard. The controller notes the other failures as *failed attempts*, so
-that a rollback which answers one of them does not undo the good run before it.
-"""
+"""Finds the directory of the controller, and enters the running command and its guarded runs in the log there."""
 
 from __future__ import annotations
 
-import json
 import os
-import secrets
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from contextlib import suppress
-from datetime import datetime, timezone
-from typing import NamedTuple
 
+import ansible.constants as C
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 
-from ....module_utils.agent.commit_confirm.guard import format_time
 from ....module_utils.stored.format import StateError
-from ....module_utils.stored.formats import FAILED_ATTEMPTS, LAST_RUN
-from ...common.files import REPORTS, make_report_folder, write_private
-from ...common.report.host_ranges import compact_hosts
+from ...common.files import REPORTS, once_per_run
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
 from ..journal.entries import all_entries
 from ..journal.records import RunNamed
-from .saved.files import folder_lock
-
-_ID_TIME = "%Y%m%dT%H%M%SZ"
-_LAST_RUN_FILE = "last-run.json"
-_ATTEMPTS_FILE = "failed-attempts.json"
-
-
-class FailedAttempt(NamedTuple):
-    """An apply that has not succeeded, or a run of the role that was refused."""
-
-    #: ``apply`` or ``role``.
-    started_by: str
-    #: Seconds since the epoch, by the controller's clock.
-    time: float
-
-    def describe(self, hosts: Sequence[str]) -> str:
-        """Return why a rollback has nothing to undo."""
-        place = f"on {compact_hosts(hosts)}, of {format_time(self.time)},"
-        if self.started_by == "role":
-            return f"The last run of the role {place} was refused or has failed."
-        return (f"The last apply {place} has failed or was interrupted before it armed a guard. What it has written "
-                "without a guard cannot be undone alone.")
+from ..journal.result import ROLE, ROLLBACK
+from .run_ids import new_run_id
+from .saved.log import LoggedCommand, edited_log, has_log
 
 
 def controller_directory(variables: Variables) -> str:
@@ -69,30 +40,17 @@ def _absolute(path: str) -> str:
     return path and os.path.realpath(os.path.expanduser(path))
 
 
-def new_run_id() -> str:
-    """Return an id that begins with the time of the controller."""
-    return f"{datetime.now(timezone.utc):{_ID_TIME}}-{secrets.randbelow(10**6):06}"
-
-
-def save_last_run(folder: str, run_id: str, host: str) -> None:
-    """Note on the controller that a run changes a host, for a rollback that ``--limit`` keeps away from that host."""
-    path = os.path.join(folder, _LAST_RUN_FILE)
-    make_report_folder(folder)
-    LAST_RUN.check_replaceable(path)
-    write_private(path, json.dumps(LAST_RUN.stamp({"run_id": run_id, "host": host})).encode())
-
-
-def last_run_on(folder: str, hosts: Collection[str]) -> str:
-    """Return the id of this controller's last run if it was noted for one of these hosts. Raises ``StateError``."""
-    path = os.path.join(folder, _LAST_RUN_FILE)
-    try:
-        with open(path, encoding="utf-8") as file:
-            last = LAST_RUN.read(json.load(file), path)
-        return str(last["run_id"]) if last["host"] in hosts else ""
-    except (FileNotFoundError, NotADirectoryError):
-        return ""
-    except (ValueError, KeyError) as error:
-        raise StateError(f"{path} is damaged: {error!r}. Remove it") from None
+def log_directory(variables: Variables, must_exist: bool = False) -> str:
+    """Return the directory of the log; empty if there is none. ``must_exist`` concerns only the default."""
+    # An invalid nodenet_dir may be the reason of the failure. A rollback that works is then started without it.
+    with suppress(AnsibleError, ValueError):
+        if given := _absolute(resolve(variables, "nodenet_dir")):
+            return given
+    with suppress(AnsibleError, ValueError):
+        default = _default_directory(variables)
+        if not must_exist or os.path.isdir(default):
+            return default
+    return ""
 
 
 def runs_of_role() -> dict[str, list[str]]:
@@ -104,81 +62,49 @@ def runs_of_role() -> dict[str, list[str]]:
     return hosts_by_run
 
 
-def note_failure(folder: str, host: str, started_by: str) -> None:
-    """Note that a real run has failed or was refused on a host."""
-    # A rollback must undo the batches that a guarded run has confirmed, so the attempt begins with that run.
-    began = max(map(time_in, runs_of_role()), default=time.time())
-    note_attempt(folder, [host], FailedAttempt(started_by, began))
+def _own_id(command: str) -> str:
+    """Return the id of the running command. All writes of one ``ansible-playbook`` share it."""
+    return once_per_run(C.DEFAULT_LOCAL_TMP, f"id of the command {command == ROLLBACK}", (), lambda _path: new_run_id())
 
 
-def end_failed_attempt(folder: str, host: str) -> None:
-    """Remove the note about an earlier run of a role, because this one has brought a host to its desired state."""
-    # A rollback reports a file that cannot be read.
-    with suppress(OSError, StateError):
-        if folder and (attempt := failed_attempts(folder).get(host)) and attempt.started_by == "role":
-            note_attempt(folder, [host], None)
+def enter_command(folder: str, command: str) -> None:
+    """Enter the running command, unless the log has it. If that fails, the plain rollback finds out by itself."""
+    if folder:
+        with suppress(OSError, StateError), edited_log(folder) as log:
+            log.add(LoggedCommand(_own_id(command), command, time.time()))
 
 
-def attempts_directory(variables: Variables, may_create_default: bool) -> str:
-    """Return the directory in which a rollback looks for failed attempts; empty if there is none."""
-    # An invalid nodenet_dir may be the reason of the failure. A rollback that works is then started without it.
-    with suppress(AnsibleError, ValueError):
-        if given := _absolute(resolve(variables, "nodenet_dir")):
-            return given
-    with suppress(AnsibleError, ValueError):
-        default = _default_directory(variables)
-        if may_create_default or os.path.isdir(default):
-            return default
-    return ""
+def withdraw_command(folder: str, command: str) -> None:
+    """Remove the entry of a command that has skipped all its tasks that may write."""
+    with suppress(OSError, StateError), edited_log(folder) as log:
+        log.commands = [logged for logged in log.commands if logged.runs or logged.id != _own_id(command)]
 
 
-def note_attempt(folder: str, hosts: Collection[str], attempt: FailedAttempt | None) -> None:
-    """Replace the failed attempt of these hosts, or remove it with None. Warns if that is not possible."""
-    if not folder or not hosts:
+def enter_failure(folder: str, command: str) -> None:
+    """Make a command that has failed the newest again.
+
+    A rollback follows it now. That must not undo another command, which has begun and succeeded in the meantime.
+    """
+    with suppress(OSError, StateError), edited_log(folder) as log:
+        own_id = _own_id(command)
+        log.add(LoggedCommand(own_id, command, time.time()))
+        log.commands.sort(key=lambda logged: logged.id == own_id)
+
+
+def enter_run(folder: str, run_id: str, hosts: Collection[str]) -> None:
+    """Enter a run of the running command, before a host arms its guard. Warns if that is not possible."""
+    if not folder:
         return
     try:
-        # Each host of a role can be refused in its own process.
-        with folder_lock(folder):
-            _replace_attempts(folder, hosts, attempt)
+        with edited_log(folder) as log:
+            log.add(LoggedCommand(_own_id(ROLE), ROLE, time.time(), {str(run_id): sorted(map(str, hosts))}))
     except (OSError, StateError) as error:
-        Display().warning(f"nodenet_dir: the result of this run cannot be noted in {folder}: "
-                          f"{getattr(error, 'strerror', None) or error}. If it fails, a rollback must name its run in "
-                          "nodenet_rollback_run, or it may undo an earlier one")
+        Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: "
+                          f"{getattr(error, 'strerror', None) or error}. A rollback must name it in "
+                          "nodenet_rollback_run")
 
 
-def _replace_attempts(folder: str, hosts: Collection[str], attempt: FailedAttempt | None) -> None:
-    path, attempts = os.path.join(folder, _ATTEMPTS_FILE), {}
-    FAILED_ATTEMPTS.check_replaceable(path)
-    # A damaged file is replaced.
-    with suppress(StateError):
-        attempts = failed_attempts(folder)
-    for host in hosts:
-        attempts.pop(host, None)
-        if attempt:
-            attempts[str(host)] = attempt
-    if attempts:
-        by_host = {host: noted._asdict() for host, noted in attempts.items()}
-        write_private(path, json.dumps(FAILED_ATTEMPTS.stamp({"hosts": by_host})).encode())
-    elif os.path.lexists(path):
-        os.unlink(path)
-
-
-def failed_attempts(folder: str) -> dict[str, FailedAttempt]:
-    """Return the last attempt of each host on which no apply has succeeded since. Raises ``StateError``."""
-    path = os.path.join(folder, _ATTEMPTS_FILE)
-    try:
-        with open(path, encoding="utf-8") as file:
-            by_host = FAILED_ATTEMPTS.read(json.load(file), path)["hosts"]
-        return {host: FailedAttempt(str(noted["started_by"]), float(noted["time"])) for host, noted in by_host.items()}
-    except (FileNotFoundError, NotADirectoryError):
-        return {}
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise StateError(f"{path} is damaged: {error!r}. Remove it, or name the run in nodenet_rollback_run") from None
-
-
-def time_in(run_id: str) -> float:
-    """Return the time in an id of ``new_run_id``; 0 for another id."""
-    try:
-        return datetime.strptime(run_id.partition("-")[0], _ID_TIME).replace(tzinfo=timezone.utc).timestamp()
-    except ValueError:
-        return 0
+def enter_own_guard(variables: Variables, run_id: str, host: str) -> None:
+    """Enter a run whose guard a task of the user arms. Without a log, the nodes tell a rollback about it."""
+    if (folder := log_directory(variables)) and has_log(folder):
+        enter_run(folder, run_id, [host])

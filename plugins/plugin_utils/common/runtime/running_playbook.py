@@ -103,18 +103,29 @@ def add_last_statistics(compute: Callable[[], Mapping[str, Any]]) -> None:
     No task could do that, because none runs after the last host has failed. No callback plugin could, because that of
     AWX is called first. Call this in Ansible's main process.
     """
+    def add(event: str, statistics: Any) -> None:
+        for name, value in compute().items() if event == "v2_playbook_on_stats" else ():
+            statistics.set_custom_stats(name, value)
+
+    observe_events(add)
+
+
+def observe_events(observe: Callable[[str, Any], None]) -> None:
+    """Pass each event of the running command and its first argument to a function, before the callback plugins get it.
+
+    Call this in Ansible's main process. It does nothing if Ansible only lists or checks a playbook.
+    """
     try:
         manager = _executor_variables()["self"]._tqm
         send = manager.send_callback
     except (StopIteration, KeyError, AttributeError):
         return
 
-    def send_with_statistics(method: str, *arguments: Any, **options: Any) -> Any:
-        for name, value in compute().items() if method == "v2_playbook_on_stats" else ():
-            arguments[0].set_custom_stats(name, value)
+    def send_observed(method: str, *arguments: Any, **options: Any) -> Any:
+        observe(method, arguments[0] if arguments else None)
         return send(method, *arguments, **options)
 
-    manager.send_callback = send_with_statistics
+    manager.send_callback = send_observed
 
 
 def load_callbacks(playbook: RunningPlaybook) -> None:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from ...journal import outcomes
@@ -32,6 +32,8 @@ class SavedResult:
 
     id: str | None
     command: str | None
+    #: Counts the saves in the directory. It orders the results, whatever the clock says.
+    sequence: int = 0
     started: str | None = None
     #: None while the command runs.
     ended: str | None = None
@@ -60,6 +62,8 @@ class SavedResult:
     undone: Sequence[str] = ()
     #: The newest is first. Their ``unfinished`` and ``undo`` have only what still holds.
     earlier: Sequence[SavedResult] = ()
+    #: Instead of these, a file in ``runs`` has the ids under which they have their own files.
+    refers_to: Sequence[str] = ()
 
     @classmethod
     def of_data(cls, data: Mapping[str, Any]) -> SavedResult:
@@ -76,6 +80,11 @@ class SavedResult:
                 "guards": [guard._asdict() for guard in self.guards],
                 "undo": [command._asdict() for command in self.undo],
                 "earlier": [result.as_data() for result in self.earlier]}
+
+    def alone(self) -> SavedResult:
+        """Return what its file in ``runs`` has."""
+        return replace(self, earlier=(),
+                       refers_to=[saved.run_ids[0] for saved in self.earlier if saved.id and saved.run_ids])
 
     @property
     def is_write(self) -> bool:

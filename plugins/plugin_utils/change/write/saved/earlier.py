@@ -25,12 +25,13 @@ _LASTING = (outcomes.ROLLED_BACK, outcomes.REFUSED, outcomes.FAILED, outcomes.NO
 def with_earlier(own: SavedResult, result: CommandResult, previous: SavedResult | None) -> SavedResult:
     """Return the result of the running command with what remains of the saved ones. ``result``: its whole journal."""
     if previous is None:
-        return own
+        return replace(own, sequence=1)
     others = [saved for saved in (replace(previous, earlier=(), guards=()), *previous.earlier) if saved.id != own.id]
     earlier = [_updated(saved, own, result) for saved in others]
     answered = answered_write(own.command, earlier)
     kept = [saved for saved in earlier if saved.undo or saved.unfinished or saved is answered or is_undone(saved, own)]
-    joined = replace(own, guards=[*own.guards, *_remaining_guards(previous.guards, others, own, result)],
+    joined = replace(own, sequence=previous.sequence + 1,
+                     guards=[*own.guards, *_remaining_guards(previous.guards, others, own, result)],
                      earlier=list(map(_shortened, kept)))
     return _as_failed_window(joined, answered) if answered and not answered.complete else joined
 
@@ -47,7 +48,7 @@ def is_undone(saved: SavedResult, rollback: SavedResult) -> bool:
 
 def _is_concurrent(saved: SavedResult, result: CommandResult) -> bool:
     """Return whether a result can be newer than what the running command has read from the nodes."""
-    return saved.saved > result.begin.time
+    return saved.sequence > result.begin.sequence
 
 
 def _updated(saved: SavedResult, own: SavedResult, result: CommandResult) -> SavedResult:

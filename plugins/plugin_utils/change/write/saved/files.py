@@ -8,10 +8,13 @@ from __future__ import annotations
 import fcntl
 import json
 import os
-from collections.abc import Iterator, Sequence
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 
+from .....module_utils.agent.commit_confirm.guard import format_time
 from .....module_utils.stored.format import NewerFormatError, StateError
 from .....module_utils.stored.formats import WRITE_RESULT
 from ....common.files import make_report_folder, write_private
@@ -19,6 +22,7 @@ from .content import SavedResult
 from .markdown import RUNS, own_name
 
 _LAST = "result"
+_SUFFIXES = ("json", "md")
 #: So many own results stay although no node can undo their runs. A node remembers as many runs.
 _KEPT = 20
 
@@ -37,14 +41,42 @@ def folder_lock(folder: str) -> Iterator[None]:
         os.close(lock)
 
 
-def last_result(folder: str) -> SavedResult | None:
-    """Return the result of the last command; None if there is none. Raises ``NewerFormatError``.
+def aside_of(path: Path) -> Path:
+    """Return where :func:`set_aside` puts a file."""
+    return path.with_name(f".outdated-{path.name}")
 
-    A damaged file must not stop a rollback, so the newest own result takes its place.
-    """
+
+def set_aside(path: Path) -> None:
+    """Hide a file that cannot be brought up to date. A full disk allows that. In a read-only directory, empty it."""
+    try:
+        path.replace(aside_of(path))
+    except OSError:
+        with suppress(OSError):
+            os.truncate(path, 0)
+
+
+def last_result(folder: str) -> SavedResult | None:
+    """Return the result of the last command; None if there is none. Raises ``NewerFormatError``."""
     last = Path(folder, f"{_LAST}.json")
-    candidates = [last, *_own_files(folder)] if last.exists() else []
-    return next(filter(None, map(_read, candidates)), None)
+    if last.exists():
+        return _read(last) or _of_own_files(folder)
+    if not aside_of(last).exists():
+        return None
+    # What has followed the result that was set aside is unknown, so it does not count as complete.
+    known = _read(aside_of(last)) or _of_own_files(folder) or SavedResult(None, None)
+    return SavedResult(None, None, known.sequence, format_time(aside_of(last).stat().st_ctime),
+                       reason="The result of this command could not be saved.", guards=known.guards,
+                       earlier=[replace(known, earlier=(), guards=()), *known.earlier])
+
+
+def _of_own_files(folder: str) -> SavedResult | None:
+    """Return the newest own result, with those that it refers to. A damaged file must not stop a rollback."""
+    newest = next(filter(None, map(_read, _own_files(folder))), None)
+    if newest is None:
+        return None
+    others = filter(None, (_read(Path(folder, f"{own_name(run_id)}.json")) for run_id in newest.refers_to))
+    return replace(newest, refers_to=(), earlier=[
+        *newest.earlier, *(replace(saved, earlier=(), refers_to=(), guards=()) for saved in others)])
 
 
 def _read(path: Path) -> SavedResult | None:
@@ -56,24 +88,50 @@ def _read(path: Path) -> SavedResult | None:
         return None
 
 
-def save_result(folder: str, result: SavedResult, markdown: str, names: Sequence[str], has_written: bool) -> str:
+def save_result(folder: str, result: SavedResult, markdown_of: Callable[[SavedResult], str], names: Sequence[str],
+                has_written: bool) -> str:
     """Write the files, and return the path of the Markdown. Raises ``OSError``.
 
     ``names``: the ids under which the command keeps its own result, if it ``has_written`` something or may have.
     """
-    data = json.dumps(WRITE_RESULT.stamp(result.as_data()), indent=1).encode()
-    contents = {"json": data, "md": markdown.encode()}
-    own = [os.path.join(folder, own_name(name)) for name in names]
+    def write(saved: SavedResult, *paths: str) -> None:
+        data = json.dumps(WRITE_RESULT.stamp(saved.as_data()), indent=1)
+        for suffix, content in zip(_SUFFIXES, (data, markdown_of(saved))):
+            for path in paths:
+                write_private(f"{path}.{suffix}", content.encode())
+
+    own, last = [os.path.join(folder, own_name(name)) for name in names], os.path.join(folder, _LAST)
     if has_written:
         make_report_folder(os.path.join(folder, RUNS))
-    for path in (*(own if has_written else ()), os.path.join(folder, _LAST)):
-        for suffix, content in contents.items():
-            write_private(f"{path}.{suffix}", content)
+        write(result.alone(), *own)
+    write(result, last)
+    _remove(aside_of(Path(f"{last}.json")))
     if result.ended:
         for path in () if has_written else own:
             _remove(Path(f"{path}.json"))
         _remove_old(folder, result)
-    return os.path.join(folder, f"{_LAST}.md")
+    return f"{last}.md"
+
+
+def remove_last_result(folder: str) -> None:
+    """Remove the files that a command could not replace. The next one still learns from them what can be undone."""
+    for suffix in _SUFFIXES:
+        set_aside(Path(folder, f"{_LAST}.{suffix}"))
+
+
+def last_files(folder: str) -> dict[str, bytes]:
+    """Return the files of the last result by their suffix."""
+    with suppress(OSError):
+        return {suffix: Path(folder, f"{_LAST}.{suffix}").read_bytes() for suffix in _SUFFIXES}
+    return {}
+
+
+def restore_last_files(folder: str, contents: Mapping[str, bytes]) -> None:
+    """Put back what :func:`last_files` has returned. Raises ``OSError``."""
+    if not contents:
+        _remove(Path(folder, f"{_LAST}.json"))
+    for suffix, content in contents.items():
+        write_private(os.path.join(folder, f"{_LAST}.{suffix}"), content)
 
 
 def _remove_old(folder: str, result: SavedResult) -> None:
@@ -85,8 +143,17 @@ def _remove_old(folder: str, result: SavedResult) -> None:
 
 
 def _own_files(folder: str) -> list[Path]:
-    """Return the newest first. An id begins with its time."""
-    return sorted(Path(folder).glob(f"{own_name('[0-9]*Z-*')}.json"), reverse=True)
+    """Return the newest first. Those of older releases have only the time at the start of their id."""
+    files = Path(folder).glob(f"{own_name('[0-9]*Z-*')}.json")
+    return sorted(files, key=lambda path: (_sequence_in(path), path), reverse=True)
+
+
+def _sequence_in(path: Path) -> int:
+    """Read only the start of a file. One of an older release can have many megabytes."""
+    with suppress(OSError), path.open("rb") as file:
+        if match := re.search(rb'"sequence": (\d+)', file.read(200)):
+            return int(match[1])
+    return 0
 
 
 def _remove(path: Path) -> None:

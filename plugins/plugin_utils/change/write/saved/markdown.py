@@ -21,6 +21,8 @@ from .earlier import answered_write, is_undone
 RUNS = "runs"
 #: GitHub takes no comment above 65,536 characters.
 _MAX_BYTES = 60_000
+#: Further earlier results follow the command's own sections, so they are what is cut.
+_EARLIER_FIRST = 5
 _TITLES: dict[str | None, str] = {ROLLBACK: "the rollback", REMOVE: "the removal"}
 
 
@@ -35,7 +37,7 @@ def result_markdown(result: SavedResult, steps: Sequence[str]) -> str:
     for warning in _warnings(result):
         lines += ["", f"**{as_text(warning)}**"]
     lines += ["", *_table(result), *section("Next steps", code_block("text", steps) if steps else [])]
-    for saved in result.earlier:
+    for saved in result.earlier[:_EARLIER_FIRST]:
         lines += _earlier_section(saved, result)
     lines += section("Changes besides the rules", bullets(result.host_changes))
     lines += section("Expectations", bullets(result.expectations))
@@ -44,6 +46,9 @@ def result_markdown(result: SavedResult, steps: Sequence[str]) -> str:
               for trial in sorted(result.trials, key=lambda trial: not trial["broken"])]
     if trials:
         lines += section("Connections", table(("connection", "before", "after", "after the rollback"), trials))
+    for saved in result.earlier[_EARLIER_FIRST:]:
+        lines += _earlier_section(saved, result)
+    lines += section("Earlier results", [f"- `{own_name(run_id)}.md`" for run_id in result.refers_to])
     return document(lines, _MAX_BYTES, "result.json has all of it.")
 
 
