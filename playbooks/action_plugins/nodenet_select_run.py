@@ -80,7 +80,7 @@ class ActionModule(Step):
             notes = [f"{error} No node was changed.", *_advice(fleet, selected, error)]
             enter(Noted(notes))
             enter(Stopped(str(error), outcomes=dict.fromkeys(read, [outcomes.NOT_REACHED])))
-            return {"failed": True, "msg": "\n".join(notes)}
+            return {"failed": True, "msg": notes}
         if not any(choice.undo for choice in choices.values()):
             notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
             notes += _earlier_undo(fleet) if is_default else []

@@ -29,7 +29,6 @@ from ..plugin_utils.change.role.rollout import batches_result, begin_turn, end_b
 from ..plugin_utils.change.write.guarded import confirm_write, write_in_batch
 from ..plugin_utils.change.write.run_probe import run_probe
 from ..plugin_utils.change.write.running_batch import enter_of_batch, running_batch
-from ..plugin_utils.change.write.runs import end_failed_attempt, note_failure
 from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
 from ..plugin_utils.change.write.undo import take_back, undo_write
 from ..plugin_utils.common.arguments import documented_arguments
@@ -40,11 +39,6 @@ from ..plugin_utils.common.runtime.time_limit import set_timeout
 from ..plugin_utils.common.step import Step
 from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 from ..plugin_utils.common.variables.variable_checks import check_variables
-
-#: If one of these steps fails, a rollback must not undo the run before this one.
-_ENDING_RUN = ("look", "finish_look", "join", "refuse", "begin", "write_alone", "end_batch")
-#: A host that has passed one of these has its desired state.
-_ENDING_TURN = ("confirm", "write_alone")
 
 
 class ActionModule(Step):
@@ -73,20 +67,7 @@ class ActionModule(Step):
             "end_batch": lambda is_first=False: end_batch(self._record, self._task, self._hosts.batch, is_first)}
         if step not in steps:
             raise ValueError(f"step: {step!r} is not a step of the collection's own tasks")
-        result: dict[str, Any] = {"failed": True}
-        try:
-            result = steps[step](**arguments)
-            return result
-        finally:
-            self._note_attempt(step, has_failed=bool(result.get("failed")))
-
-    def _note_attempt(self, step: str, has_failed: bool) -> None:
-        if step not in (_ENDING_RUN if has_failed else _ENDING_TURN) or not self._record.command:
-            return
-        if has_failed:
-            note_failure(self._record.folder, self.host, self._record.command)
-        elif self._record.settings and self._record.settings.modules:
-            end_failed_attempt(self._record.folder, self.host)
+        return steps[step](**arguments)
 
     @cached_property
     def _record(self) -> HostRecord:
@@ -123,9 +104,7 @@ class ActionModule(Step):
 
     def _look(self) -> dict[str, Any]:
         warn_about_unknown(self.variables.raw)
-        look = HostLook(self, self.variables, self._request())
-        self._record = look.record
-        return look.run()
+        return HostLook(self, self.variables, self._request()).run()
 
     def _finish_look(self) -> dict[str, Any]:
         return HostLook(self, self.variables, self._request(), self._record).run()

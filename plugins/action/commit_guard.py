@@ -11,6 +11,7 @@ from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.change.look.connection import reconnect
 from ..plugin_utils.change.write.armed_guards import enter_guard_result, enter_guard_step, user_and_host
+from ..plugin_utils.change.write.runs import enter_own_guard
 from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import agent_arguments, execute_module
 from ..plugin_utils.common.report.diff import without_hidden_diff
@@ -47,6 +48,7 @@ class ActionModule(ActionBase):
             is_guard, is_check = module == "commit_guard", bool(self._task.check_mode)
             if is_guard and not is_check:
                 enter_guard_step(host, arguments)
+                enter_own_guard(Variables.of_task(self, task_vars), arguments, host)
             result = execute_module(self, arguments, task_vars)
             if is_guard:
                 enter_guard_result(host, arguments, result, is_check)

@@ -117,7 +117,7 @@ def test_a_change_that_was_rolled_back_is_recognised_until_it_is_confirmed(tmp_p
 
 
 def test_a_damaged_history_is_named_and_replaced(tmp_path):
-    (tmp_path / "rolled-back.json").write_text("{")
+    (tmp_path / "log.json").write_text("{")
     assert "is unknown" in rollback_warnings(str(tmp_path), ["mark"])[0]
     note_outcomes(str(tmp_path), "run-1", {}, {})
     assert not rollback_warnings(str(tmp_path), ["mark"])

@@ -3,18 +3,23 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """All histories of up to three commands in one directory: what its files say after each of them.
 
-The model has the true state of two nodes. ``test_journal.py`` has all histories within one command.
+Commands are also cancelled at each step, the disk fills up at each step, and the clock goes back. The model has the
+true state of two nodes. ``test_journal.py`` has all histories within one command.
 """
 
 from __future__ import annotations
 
+import errno
 import json
 import re
 import shlex
+from contextlib import suppress
 from copy import deepcopy
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 
 import ansible.constants as C
 import pytest
@@ -22,7 +27,14 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.entries import JournalEntry
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.journal.result import is_milestone, result_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import result as results
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import runs as logged
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.last_command import (
+    NothingWrittenError,
+    RollbackHosts,
+    run_to_undo,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import FleetRuns, SelectionError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved import files, log
 
 HOSTS, DEADLINE = ["a", "b"], "2999-01-01 00:00:00 UTC"
 #: The controller is killed after the node has armed its guard, after it has answered, or after it has confirmed.
@@ -61,9 +73,12 @@ class TrueNode:
         return {"runs": runs, "clock": 0, "since_last_run": {"changes": []}}
 
 
-def choose(nodes, run=""):
-    fleet = FleetRuns({host: node.gathered() for host, node in nodes.items()})
-    return fleet, fleet.choose(run or fleet.newest())
+def fleet_of(nodes):
+    return FleetRuns({host: node.gathered() for host, node in nodes.items()})
+
+
+#: The directory whose command is running.
+RUNNING = SimpleNamespace(directory=None)
 
 
 class Directory:
@@ -73,11 +88,30 @@ class Directory:
         self.folder, self.nodes, self.names, self.entries = folder, {host: TrueNode() for host in HOSTS}, [], []
         #: The cause for which the last write has failed, if it has.
         self.failure = ""
+        #: The run that the last write has named, or would have.
+        self.last_run = ""
+        #: The days that pass between two commands.
+        self.clock_step = 1
+        #: The steps of the running command so far, the one before which it is cancelled, and the first without space.
+        self.steps, self.cancelled_at, self.full_at = 0, None, None
+
+    def day(self):
+        return 50 + self.clock_step * len(self.names)
 
     def id_of(self, kind):
-        return f"2027010{len(self.names)}T000000Z-{kind}"
+        return f"20{self.day()}0101T000000Z-{kind}"
+
+    def step(self):
+        self.steps += 1
+        if self.steps == self.cancelled_at:
+            raise KilledError
+
+    @property
+    def is_full(self):
+        return self.full_at is not None and self.steps >= self.full_at
 
     def enter(self, record, host=""):
+        self.step()
         self.entries.append(JournalEntry(record, host))
         may_save = isinstance(record, (records.BatchBegun, records.WriteEnded, records.Confirmed))
         if isinstance(record, (records.CommandBegun, records.CommandEnded)) or (
@@ -86,15 +120,21 @@ class Directory:
 
     def save(self):
         result = result_of(self.entries)
-        results.save(result, results.own_result(result))
+        with suppress(OSError):
+            results.save(result, results.own_result(result))
 
     def begin(self, command, hosts=tuple(HOSTS)):
-        self.entries = []
-        self.enter(records.CommandBegun(command, list(hosts), time=results.time.time(), folder=str(self.folder),
-                                        is_wanted=True, result_id=self.id_of("0")))
+        RUNNING.directory, self.entries, self.steps = self, [], 0
+        if command != "rollback":
+            self.last_run = self.id_of("1")
+        logged.enter_command(str(self.folder), command)
+        self.enter(replace(results.command_begun(command, list(hosts), str(self.folder), HOSTS), is_wanted=True,
+                           result_id=self.id_of("0"), inventory=()))
 
     def end(self, failure=""):
         self.failure = failure
+        if failure:
+            logged.enter_failure(str(self.folder), "role")
         self.enter(records.CommandEnded(has_succeeded=not failure))
 
     def look(self, hosts, work=("kube_nat_chains",)):
@@ -114,6 +154,8 @@ class Directory:
         if not self.look(hosts):
             return
         try:
+            self.step()
+            logged.enter_run(str(self.folder), self.id_of("1"), hosts)
             for host in hosts:
                 if not self.write_host(host, fault if host == victim else ""):
                     return self.end(fault)
@@ -176,20 +218,26 @@ class Directory:
             self.enter(records.GuardArmed(node.armed, DEADLINE) if node.armed else records.GuardEnded(), host)
             self.enter(records.RunsRead(node.undoable()), host)
         try:
-            _fleet, choices = choose(self.nodes)
+            fleet = fleet_of(self.nodes)
+            choices = fleet.choose(run_to_undo(fleet, str(self.folder), RollbackHosts()))
+        except NothingWrittenError:
+            choices = fleet.keep_all()
         except SelectionError as error:
             self.enter(records.Stopped(str(error)))
             choices = {}
         for host, choice in choices.items():
             if choice.undo:
+                assert choice.run_id == self.last_run, self.names
                 self.nodes[host].roll_back(choice.run_id)
                 self.enter(records.GuardEnded(choice.run_id), host)
                 self.enter(records.RunUndone(choice.run_id), host)
             self.enter(records.Done(("rolled back" if choice.undo else "unchanged", choice.details)), host)
         self.enter(records.CommandEnded(has_succeeded=bool(choices)))
-        text = (self.folder / "result.md").read_text()
-        for choice in choices.values():
-            assert not choice.undo or f"## Undone: run {choice.run_id}" in text, self.names
+        if self.full_at is None:
+            assert not any(self.last_run in node.undoable() for node in self.nodes.values()), self.names
+            text = (self.folder / "result.md").read_text()
+            for choice in choices.values():
+                assert not choice.undo or f"## Undone: run {choice.run_id}" in text, self.names
 
     def expire_guards(self):
         for node in self.nodes.values():
@@ -220,7 +268,7 @@ class Directory:
         for run, hosts, unless in commands:
             if any(nodes[host].last_change in unless.split() for host in hosts):
                 continue
-            _fleet, choices = choose({host: nodes[host] for host in hosts}, run)
+            choices = fleet_of({host: nodes[host] for host in hosts}).choose(run)
             for host, choice in choices.items():
                 if choice.undo:
                     nodes[host].roll_back(run)
@@ -242,23 +290,29 @@ COMMANDS = {
     "rollback": Directory.rollback}
 
 
-def run_histories(directory, names, depth):
-    """Run each of these commands, and all that can follow it. Return the number of histories."""
-    files = {path: path.read_bytes() for path in directory.folder.rglob("*.*")}
-    count, has_guards = 0, any(node.armed for node in directory.nodes.values())
-    for name, waits in ((name, waits) for name in names for waits in sorted({False, has_guards})):
+def copies(directory):
+    """Yield copies of the model without end. The folder gets its present files back before each."""
+    contents = {path: path.read_bytes() for path in directory.folder.rglob("*.*")}
+    while True:
         for path in directory.folder.rglob("*.*"):
             path.unlink()
-        for path, content in files.items():
+        for path, content in contents.items():
             path.write_bytes(content)
-        later = deepcopy(directory)
+        yield deepcopy(directory)
+
+
+def run_histories(directory, names, depth):
+    """Run each of these commands, and all that can follow it. Return the number of histories."""
+    total, has_guards = 0, any(node.armed for node in directory.nodes.values())
+    cases = [(name, waits) for name in names for waits in sorted({False, has_guards})]
+    for (name, waits), later in zip(cases, copies(directory)):
         later.names.append(f"{'guards expire, ' if waits else ''}{name}")
         if waits:
             later.expire_guards()
         COMMANDS[name](later)
         later.check()
-        count += 1 + (run_histories(later, COMMANDS, depth - 1) if depth > 1 else 0)
-    return count
+        total += 1 + (run_histories(later, COMMANDS, depth - 1) if depth > 1 else 0)
+    return total
 
 
 @pytest.fixture
@@ -266,13 +320,104 @@ def directory(tmp_path, monkeypatch):
     # Files below this folder are written without fsync.
     monkeypatch.setattr(C, "DEFAULT_LOCAL_TMP", str(tmp_path))
     (tmp_path / "reports").mkdir()
+    write_private = files.write_private
+
+    def write_unless_full(path, data):
+        if RUNNING.directory.is_full:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        write_private(path, data)
+
+    for module in (files, log):
+        monkeypatch.setattr(module, "write_private", write_unless_full)
+    for module in (results, logged):
+        monkeypatch.setattr(module, "time", SimpleNamespace(time=lambda: RUNNING.directory.day() * 86400.0))
+    monkeypatch.setattr(logged, "_own_id", lambda _command: RUNNING.directory.id_of("0"))
     return Directory(Path(tmp_path, "reports"))
 
 
-@pytest.mark.parametrize("depth", [2, pytest.param(3, marks=[pytest.mark.slow, pytest.mark.ci])])
+@pytest.mark.parametrize(("depth", "clock_step"), [
+    (2, 1), (2, -1), pytest.param(3, -1, marks=[pytest.mark.slow, pytest.mark.ci])])
 @pytest.mark.parametrize("first", COMMANDS)
-def test_the_files_name_each_guard_and_each_run_that_can_be_undone(directory, first, depth):
+def test_the_files_name_each_guard_and_each_run_that_can_be_undone(directory, first, depth, clock_step):
+    directory.clock_step = clock_step
     assert run_histories(directory, [first], depth) > len(COMMANDS) ** (depth - 1)
+
+
+def troubled(directory, name, trouble):
+    """Yield the model after a command that has this trouble at its first step, at its second, and so on."""
+    # A command that is cancelled before it has entered itself has not begun.
+    for step, later in zip(count(trouble == "cancelled_at"), copies(directory)):
+        later.names.append(f"{name}, {trouble} {step}")
+        setattr(later, trouble, step)
+        with suppress(KilledError):
+            COMMANDS[name](later)
+        if later.steps < step:
+            return
+        later.cancelled_at = None
+        yield later
+
+
+def after(directory, first, clock_step=-1):
+    directory.clock_step = clock_step
+    for name in ("write", first):
+        directory.names.append(name)
+        COMMANDS[name](directory)
+    return directory
+
+
+FIRSTS = ["write of b", pytest.param("b killed when written", marks=[pytest.mark.slow, pytest.mark.ci])]
+
+
+@pytest.mark.parametrize("first", FIRSTS)
+@pytest.mark.parametrize("name", COMMANDS)
+def test_a_rollback_undoes_only_a_command_that_was_cancelled(directory, first, name):
+    for later in troubled(after(directory, first), name, "cancelled_at"):
+        later.names.append("rollback")
+        later.rollback()
+    assert later.steps > 1
+
+
+@pytest.mark.parametrize("stays_full", [False, True])
+@pytest.mark.parametrize("first", FIRSTS)
+@pytest.mark.parametrize("name", ["write", "b breaks a connection", "write of a without a change", "refused write"])
+def test_a_full_disk_leaves_no_old_success_and_no_wrong_rollback(directory, first, name, stays_full):
+    for later in troubled(after(directory, first), name, "full_at"):
+        assert not list(later.folder.glob("result.*")), later.names
+        later.names.append("rollback")
+        later.full_at = 0 if stays_full else 1000
+        later.rollback()
+        assert stays_full or not json.loads((later.folder / "result.json").read_text())["complete"], later.names
+    assert later.steps > 1
+
+
+def test_the_next_command_still_knows_what_a_removed_result_could_undo(directory):
+    run = after(directory, "write of b").last_run
+    for full_at in (0, None):
+        directory.names.append("job")
+        directory.full_at = full_at
+        directory.mistyped_write()
+    directory.check()
+    assert run in (directory.folder / "result.md").read_text() and not list(directory.folder.glob(".outdated-*"))
+
+
+def test_an_own_result_refers_to_the_others_which_replace_a_damaged_result(directory):
+    newer = after(directory, "write of b").last_run
+    own = json.loads((directory.folder / f"runs/result-{newer}.json").read_text())
+    [older] = own["refers_to"]
+    assert not own["earlier"]
+    assert f"runs/result-{older}.md" in (directory.folder / f"runs/result-{newer}.md").read_text()
+    (directory.folder / "result.json").write_text("{")
+    directory.names.append("job")
+    directory.unchanged_write(["a"])
+    saved = json.loads((directory.folder / "result.json").read_text())
+    assert [earlier["run_ids"] for earlier in saved["earlier"]] == [[newer], [older]]
+
+
+def test_a_job_whose_later_task_fails_is_not_complete(directory):
+    directory.begin("role")
+    directory.look(HOSTS, work=())
+    directory.end("a task of the user has failed")
+    assert not json.loads((directory.folder / "result.json").read_text())["complete"]
 
 
 def test_a_job_that_is_refused_during_a_window_and_that_window_keep_each_other(directory):
@@ -291,12 +436,13 @@ def test_a_job_that_is_refused_during_a_window_and_that_window_keep_each_other(d
     assert [(earlier["run_ids"], earlier["unfinished"]) for earlier in saved["earlier"]] == [([run], ["b"])]
 
 
-def test_an_own_result_stays_while_its_run_can_be_undone(directory, monkeypatch):
-    monkeypatch.setattr(Directory, "id_of", lambda self, kind: f"202701{len(self.names):02}T000000Z-{kind}")
+@pytest.mark.parametrize("clock_step", [1, -1])
+def test_an_own_result_stays_while_its_run_can_be_undone(directory, clock_step):
+    directory.clock_step = clock_step
     for day in range(25):
         directory.names.append("write")
         directory.write(["b"] if day else HOSTS)
-    days = sorted(int(path.name[13:15]) for path in directory.folder.glob("runs/*.md"))
+    days = sorted(abs(int(path.name[9:11]) - 50) for path in directory.folder.glob("runs/*.md"))
     assert days == [1, *range(6, 26)]
 
 

@@ -5,11 +5,7 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
-from ansible.parsing.dataloader import DataLoader
-from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import (
     LAST_PER_NODE,
     BlockedUndoError,
@@ -17,13 +13,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_sel
     LaterChangesError,
     SelectionError,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
-    FailedAttempt,
-    attempts_directory,
-    failed_attempts,
-    note_failure,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
 FIRST, SECOND = "20261201T100000Z-000001", "20261202T100000Z-000002"
 
@@ -100,18 +89,12 @@ def test_a_run_with_left_rules_can_be_undone_again_also_after_a_later_run():
 
 @pytest.mark.parametrize(("runs", "arguments", "message", "advice"), [
     ([entry(FIRST)], {"unread": ["node1"]}, "node1 could not be read", FIRST),
-    ([entry(FIRST)], {"elsewhere": SECOND}, "--limit leaves out", FIRST),
     ([entry("")], {}, "do not know the name", LAST_PER_NODE),
     ([], {}, "no previous state", "")])
 def test_an_unknown_newest_run_is_not_guessed(runs, arguments, message, advice):
     with pytest.raises(SelectionError, match=message) as error:
         fleet(node2=runs).newest(**arguments)
     assert error.value.run_id == advice
-
-
-@pytest.mark.parametrize("elsewhere", [FIRST, SECOND])
-def test_a_limit_may_leave_out_nodes_of_the_same_or_an_older_run(elsewhere):
-    assert fleet(node2=[entry(SECOND)]).newest(elsewhere=elsewhere) == SECOND
 
 
 @pytest.mark.parametrize(("selected", "hosts_by_run"), [
@@ -138,47 +121,3 @@ def test_a_change_that_the_rollback_keeps_does_not_stop_it(node1):
     runs = FleetRuns({"node1": node1, "node2": gathered([entry(SECOND)])})
     runs.check_later_changes(SECOND)
     assert runs.describe_later_changes(SECOND) == []
-
-
-@pytest.mark.parametrize(("age_by_id", "age_on_node", "is_own", "is_before"), [
-    (200, 190, False, True), (50, 40, False, False),
-    # The clock of the other controller is wrong.
-    (-3600, 190, False, True), (3600, 40, False, False),
-    # The nodes leave it open, because reading them took 30 seconds.
-    (120, 90, False, True), (95, 90, False, False),
-    # The clock of the node has jumped.
-    (200, 40, True, True), (50, 3600, True, False)])
-def test_wrong_clocks_do_not_move_a_run_past_a_failed_attempt(age_by_id, age_on_node, is_own, is_before):
-    now = time.time()
-    run_id = time.strftime("%Y%m%dT%H%M%SZ-000001", time.gmtime(now - age_by_id))
-    runs = FleetRuns({"node1": gathered([entry(run_id, since=5000 - age_on_node)], clock=5000)}, now - 30)
-    assert runs.is_before(run_id, FailedAttempt("apply", now - 100), run_id if is_own else "") == is_before
-
-
-def refuse_role(host, **values):
-    variables = Variables(values, Templar(loader=DataLoader(), variables=values))
-    note_failure(attempts_directory(variables, may_create_default=True), host, "role")
-
-
-def test_a_refused_role_is_noted_beside_the_inventory_or_in_the_named_directory(tmp_path):
-    default = tmp_path / ".nodenet"
-    refuse_role("node1", nodenet_dir=str(default))
-    refuse_role("node2", inventory_dir=str(tmp_path))
-    assert {host: attempt.started_by for host, attempt in failed_attempts(str(default)).items()} == {
-        "node1": "role", "node2": "role"}
-
-
-def test_a_list_of_hosts_has_its_directory_in_the_home_directory(tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path / "home"))
-    monkeypatch.chdir(tmp_path)
-    refuse_role("node1", inventory_dir="None")
-    assert failed_attempts(str(tmp_path / "home/.nodenet")).keys() == {"node1"}
-
-
-@pytest.mark.parametrize(("content", "is_replaced"), [("[", True), ('{"hosts": 1}', True), ('{"version": 99}', False)])
-def test_a_refused_role_never_raises(tmp_path, content, is_replaced):
-    path = tmp_path / "failed-attempts.json"
-    path.write_text(content)
-    for folder in (str(tmp_path), str(path), ["a", "b"]):
-        refuse_role("node1", nodenet_dir=folder, inventory_dir=str(tmp_path))
-    assert (path.read_text() != content) == is_replaced

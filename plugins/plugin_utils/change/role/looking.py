@@ -49,7 +49,7 @@ from ..report.window import describe_selection
 from ..write.earlier_runs import guard_problem, with_earlier_runs
 from ..write.node_write import install_packages
 from ..write.result import begin_result
-from ..write.runs import attempts_directory, end_failed_attempt
+from ..write.runs import enter_run, log_directory
 from ..write.undo import roll_back_run
 from .entry import HostEntry
 from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
@@ -112,7 +112,7 @@ class HostLook:
         entry, record, is_real_command = self._entry, self.record, not context.CLIARGS.get("check")
         # A play of the user may have repaired the node.
         TIMED_OUT.discard(self._host)
-        record.folder = attempts_directory(self._variables, may_create_default=True)
+        record.folder = log_directory(self._variables)
         finish_earlier_uses(self._play, waits=self._is_check)
         if is_real_command and not self._request.plan_name:
             record.command = self._request.command
@@ -184,11 +184,18 @@ class HostLook:
         if not self._is_check and (record.work or settings.window.has_current_endpoints):
             record.settings = settings._replace(
                 reach=entry.reach(), expectations=with_other_hosts(self._action, entry.variables, settings))
+        self._enter_own_guards(settings)
         self._add_to_review(modules)
         self._enter_look()
         if Display().verbosity > 2:
             shown = {**shown, "invocation": {"module_args": modules.sent}}
         return modules.steps.with_ansible_fields(shown)
+
+    def _enter_own_guards(self, settings: HostSettings) -> None:
+        """Enter the run of ``node_guard``. An earlier command may have armed its guard."""
+        if self.record.work and not self._is_check:
+            for run_id in {settings.steps[module].values.get("guard") or "" for module in settings.modules} - {""}:
+                enter_run(self.record.folder, run_id, [self._host])
 
     def _leave_out(self, settings: HostSettings) -> dict[str, Any]:
         """Skip a host that is no Node. Raises ``HostRefusedError`` if a pinned plan has its rules."""
@@ -276,8 +283,6 @@ class HostLook:
             return
         record.save()
         unjoined_marker_of(record.review).touch()
-        if record.command and settings.modules:
-            end_failed_attempt(record.folder, self._host)
 
     def _changes(self, modules: NodeModules) -> HostChanges:
         """Return the changes, with their effects together with those that earlier roles have found on the host."""

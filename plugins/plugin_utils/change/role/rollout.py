@@ -38,6 +38,7 @@ from ..write.commands import Reach, undo_commands_for
 from ..write.decision import judge_again
 from ..write.guarded import announce_run, begin_write, can_try
 from ..write.node_write import NodeWrite, install_packages, refused_task
+from ..write.run_ids import new_run_id
 from ..write.running_batch import RunningBatch, batches_of, limits_of, needs_canary, running_batch
 
 _Hosts = Mapping[str, tuple[HostRecord, HostSettings]]
@@ -61,7 +62,7 @@ def plan_rollout(store: ReviewStore, use: ReviewedUse, records: Sequence[HostRec
     if guarded and _is_blocked(use):
         return
     waves = _assign_batches(store, use, writing, changes, order)
-    use.run_id = _run_of(guarded, waves) if guarded else runs.new_run_id()
+    use.run_id = _run_of(guarded, waves) if guarded else new_run_id()
 
 
 def _assign_batches(store: ReviewStore, use: ReviewedUse, writing: _Hosts, changes: Mapping[str, HostChanges],
@@ -145,8 +146,10 @@ def _run_of(guarded: _Hosts, waves: int) -> str:
     """Return the id of the run. A node can undo only its last run, so a second use of the role on it is a new one."""
     run_id, earlier = next(reversed(runs.runs_of_role().items()), ("", []))
     if not run_id or not guarded.keys().isdisjoint(earlier):
-        run_id, earlier = runs.new_run_id(), []
+        run_id, earlier = new_run_id(), []
     enter(RunNamed(run_id, list(guarded)))
+    for folder in {record.folder for record, _settings in guarded.values()}:
+        runs.enter_run(folder, run_id, guarded)
     of_run = {**guarded, **_with_settings(list(map(HostRecord.read, earlier)))}
     commands = undo_commands_for(run_id, {host: Reach(*settings.reach) for host, (_record, settings) in of_run.items()})
     seconds = max(settings.window.guard_seconds(waves) for _record, settings in guarded.values())

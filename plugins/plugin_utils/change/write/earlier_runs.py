@@ -49,10 +49,11 @@ def marks_of(modules: Sequence[ModuleResult]) -> list[str]:
 
 
 def note_outcomes(folder: str, run_id: str, undone: Mapping[str, tuple[Sequence[str], str]],
-                  confirmed: Mapping[str, Sequence[str]]) -> None:
+                  confirmed: Mapping[str, Sequence[str]], undone_at: float = 0) -> None:
     """Store what a run has rolled back, and forget what it has confirmed. Raises ``OSError`` and ``StateError``.
 
-    ``undone``: the marks and the reason by host. ``confirmed``: the marks by host.
+    ``undone``: the marks and the reason by host. ``confirmed``: the marks by host. ``undone_at``: seconds since
+    the epoch, by default now.
     """
     with edited_log(folder) as log:
         known = {host for change in log.rolled_back if change.run_id == run_id for host in change.hosts}
@@ -62,7 +63,7 @@ def note_outcomes(folder: str, run_id: str, undone: Mapping[str, tuple[Sequence[
                 hosts_by_change.setdefault((tuple(marks), reason), []).append(host)
         log.rolled_back = [change for change in log.rolled_back
                            if not all(_is_repeated(change, confirmed.get(host, ())) for host in change.hosts)]
-        log.rolled_back += [UndoneChange(run_id, time.time(), hosts, reason, marks)
+        log.rolled_back += [UndoneChange(run_id, undone_at or time.time(), hosts, reason, marks)
                             for (marks, reason), hosts in hosts_by_change.items()]
 
 

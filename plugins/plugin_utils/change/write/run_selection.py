@@ -114,7 +114,8 @@ class FleetRuns:
     def newest_of(self, run_ids: Sequence[str]) -> str:
         """Return the last of these runs that a node can undo, or else the last that one knows; empty if none is."""
         undoable = {run_id for host in self._runs for run_id in self.undoable(host)}
-        return next((run_id for known in (undoable, self._times) for run_id in reversed(run_ids) if run_id in known), "")
+        candidates = [run_id for known in (self._times, undoable) for run_id in run_ids if run_id in known]
+        return candidates[-1] if candidates else ""
 
     def later_than(self, run_id: str, logged: Collection[str]) -> str:
         """Return the newest run after this one that is not among the ``logged`` ones; empty if there is none.

@@ -7,15 +7,16 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from contextlib import suppress
+from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleError
-from ansible.utils.display import Display
 
 from ....module_utils.stored.format import StateError
 from ...common.files import REPORTS, once_per_run
+from ...common.terminal import show_warning
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
 from ..journal.entries import all_entries
@@ -99,12 +100,17 @@ def enter_run(folder: str, run_id: str, hosts: Collection[str]) -> None:
         with edited_log(folder) as log:
             log.add(LoggedCommand(_own_id(ROLE), ROLE, time.time(), {str(run_id): sorted(map(str, hosts))}))
     except (OSError, StateError) as error:
-        Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: "
-                          f"{getattr(error, 'strerror', None) or error}. A rollback must name it in "
-                          "nodenet_rollback_run")
+        show_warning(f"nodenet_dir: the run cannot be noted in {folder}: {getattr(error, 'strerror', None) or error}. "
+                     "A rollback must name it in nodenet_rollback_run")
 
 
-def enter_own_guard(variables: Variables, run_id: str, host: str) -> None:
-    """Enter a run whose guard a task of the user arms. Without a log, the nodes tell a rollback about it."""
-    if (folder := log_directory(variables)) and has_log(folder):
+def enter_own_guard(variables: Variables, arguments: Mapping[str, Any], host: str) -> None:
+    """Enter the run that a task of the user arms with ``commit_guard``. Without a log, a rollback asks the nodes."""
+    run_id = arguments.get("state") == "armed" and arguments.get("run_id")
+    if run_id and (folder := log_directory(variables)) and has_log(folder):
         enter_run(folder, run_id, [host])
+
+
+def save_last_run(folder: str, run_id: str, host: str) -> None:
+    """Enter a run for one host."""
+    enter_run(folder, run_id, [host])

@@ -72,6 +72,11 @@ def hide_source(task: Any) -> None:
     task._ds = None
 
 
+def role_name_of(task: Any) -> str:
+    """Return the full name of the role of a task; an empty text if it has none."""
+    return str(task._role.get_name()) if task._role else ""
+
+
 def inventory_of(manager: Any) -> Any:
     """Return the inventory of a ``VariableManager``."""
     return manager._inventory

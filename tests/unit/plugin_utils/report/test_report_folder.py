@@ -8,7 +8,7 @@ from __future__ import annotations
 import subprocess
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import save_last_run
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import enter_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved.files import folder_lock
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import make_report_folder
@@ -31,7 +31,7 @@ def lock(folder):
 WRITERS = {"report": lambda folder: write_junit(folder, "verify", [], {"created": "2026-01-02T03:04:05Z"}),
            "snapshot": lambda folder: SnapshotFolder(str(folder / "snapshots")),
            "archive": lambda folder: write_archive(str(folder / "collected.tar.gz"), [], []),
-           "run": lambda folder: save_last_run(str(folder), "1", "node1"), "result": lock}
+           "run": lambda folder: enter_run(str(folder), "1", ["node1"]), "result": lock}
 
 
 @pytest.mark.parametrize("writer", WRITERS)
