@@ -395,9 +395,9 @@
 - what: A rollback after a refused run undoes the run before it
   tests: tests/integration/change/window/test_failed_attempts.py
   test: test_only_the_id_undoes_the_run_before_a_refusal
-  file: plugins/plugin_utils/change/write/runs.py
-  old: "attempts[str(host)] = attempt"
-  new: "pass"
+  file: plugins/plugin_utils/change/write/last_command.py
+  old: "raise NothingWrittenError(_describe(last))"
+  new: "return fleet.newest()"
 - what: The path of an expectation ends at its first node
   tests: tests/integration/change/expectations/test_expectation_paths.py
   test: test_each_node_and_address_of_a_path_counts

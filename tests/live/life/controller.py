@@ -68,8 +68,7 @@ class LifeController:
         # Printed commands have the path of the inventory.
         old.symlink_to(self.folder)
         self.variables["nodenet_dir"] = str(self.folder / "reports")
-        for name in ("last-run.json", "failed-attempts.json"):
-            (self.folder / "reports" / name).unlink(missing_ok=True)
+        (self.folder / "reports/log.json").unlink(missing_ok=True)
 
     def install_next_release(self):
         """Replace the collection by a copy whose node agent has one more line."""

@@ -33,12 +33,13 @@ class Controller:
         for run_id in run_ids:
             runs.enter_run(self.folder, run_id, hosts)
 
-    def undoes(self, hosts=RollbackHosts(), **nodes):
+    def undoes(self, left_out=(), **nodes):
         """``nodes``: the runs of each, as their ids and the times of their guards."""
         self.command("the rollback", kind="rollback")
         return run_to_undo(FleetRuns({host: {"clock": 100, "since_last_run": {"changes": []}, "runs": [
             {"run_id": run_id, "since": since, "outcome": "confirmed", "has_snapshot": run_id == [*known][-1]}
-            for run_id, since in known.items()]} for host, known in nodes.items()}), self.folder, hosts)
+            for run_id, since in known.items()]} for host, known in nodes.items()}), self.folder,
+            RollbackHosts(left_out=left_out))
 
 
 @pytest.fixture
@@ -71,7 +72,7 @@ def test_a_run_that_no_node_knows_is_not_replaced_by_an_older_one(controller):
     with pytest.raises(NothingWrittenError, match="has changed none of these nodes"):
         controller.undoes(a={"old": 1}, b={})
     with pytest.raises(SelectionError, match="--limit leaves out"):
-        controller.undoes(RollbackHosts(left_out=["b"]), a={"old": 1})
+        controller.undoes(left_out=["b"], a={"old": 1})
     assert is_last_run("new", controller.folder, ["b"]) and not is_last_run("new", controller.folder, ["a"])
 
 

@@ -71,7 +71,6 @@ def test_two_plays_have_one_review_and_a_later_refusal_names_what_was_written(si
     site.set(**GATE)
     site.write(*options).ok()
     assert site.hosts_with("shop/cart") == []
-    assert not (site.folder / "reports/failed-attempts.json").exists()
 
 
 def test_a_check_makes_and_renews_the_plan_of_a_later_play(site):

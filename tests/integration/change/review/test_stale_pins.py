@@ -24,7 +24,7 @@ def test_the_run_that_has_written_since_the_review_is_named(tmp_path, review, wr
         fleet.write("other.json", cluster(["10.244.1.5"], 2, ["node1"]))
         fleet.run(*review).ok()
         fleet.playbook("apply", node_cluster="other.json", nodenet_dir="other").ok()
-        run_id = fleet.read("other/last-run.json")["run_id"]
+        [run_id] = fleet.read("other/result.json")["run_ids"]
         fleet.run(write, nodenet_plan=plan).failed("the node's rules have changed since the plan", "default/web1",
                                                    f"run {run_id} has written", "make a new plan")
         fleet.run(*review).ok()

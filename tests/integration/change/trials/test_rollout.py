@@ -98,7 +98,7 @@ def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_war
     site.set([DB])
     assert re.search(warning, site.run(*(["plan"] if way == "apply" else [way, "--check"])).ok().flat)
     assert re.search(warning, site.run(way).ok().flat)
-    assert not site.fleet.read("reports/rolled-back.json")["changes"]
+    assert not site.fleet.read("reports/log.json")["rolled_back"]
 
 
 @pytest.mark.play

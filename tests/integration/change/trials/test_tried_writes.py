@@ -69,7 +69,7 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
     site.servers.clients.clear()
     assert not site.run("role", *ONLY_NODE1).ok().changed() and not site.servers.clients
-    site.run("rollback").ok()
+    site.run("rollback", "-e", re.search(r"nodenet_rollback_run=\S+", run.stdout)[0]).ok()
     assert site.fleet.saves() == before
 
 

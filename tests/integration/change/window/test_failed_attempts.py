@@ -1,12 +1,13 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""After an apply that has failed before it armed a guard, the playbook rollback keeps the good run before it."""
+"""After a command that has ended before it armed a guard, the playbook rollback keeps the good run before it."""
 
 from __future__ import annotations
 
 import json
 import re
+import shutil
 import signal
 import subprocess
 
@@ -15,7 +16,6 @@ from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
 from support.harness.waiting import wait_until
 
-NOTE = ".nodenet/failed-attempts.json"
 REFUSE = {"nodenet_refuse": ["losses"]}
 
 
@@ -66,15 +66,16 @@ def test_only_the_id_undoes_the_run_before_a_refusal(fleet):
 @pytest.mark.play
 def test_each_kind_of_failure_keeps_the_good_run(fleet):
     fleet.playbook("plan").ok()
+    good = fleet.read(".nodenet/log.json")
     fleet.write("empty.json", cluster([], services=0))
     for variables in ({"nodenet_plan": ".nodenet/plan.json", "kube_nat_masquerade_all": True},
                       {"nodenet_commit_confirm_timeout": "soon"}, {"nodenet_hosts": "no_such_group"},
                       {"nodenet_dir": ["a", "b"]}, {"nodenet_cluster_file": "empty.json"},
                       {"ansible_netns_name": "nodenet-test-none"}, {"nodenet_commit_confirm": False, **REFUSE}):
         fail_apply(fleet, **variables)
-        assert (fleet.folder / NOTE).exists(), variables
+        assert not fleet.read(".nodenet/result.json")["complete"], variables
         assert_kept(fleet)
-        (fleet.folder / NOTE).unlink()
+        fleet.write(".nodenet/log.json", good)
     (fleet.folder / "group_vars").mkdir(exist_ok=True)
     (fleet.folder / "group_vars/all.yml").write_text("a: [")
     fail_apply(fleet)
@@ -106,12 +107,41 @@ def test_an_interrupted_apply_keeps_the_good_run(fleet, number):
     assert_kept(fleet)
 
 
+FAIL = {"ansible.builtin.fail": None}
+ROLE = "metal.nodenet.node"
+
+
 @pytest.mark.play
-def test_reviews_and_an_apply_without_changes_do_not_block_the_rollback(fleet):
-    fleet.playbook("apply", **REFUSE).failed("default/web1")
-    fleet.write("same.json", cluster(["10.244.1.5"], services=2))
-    fleet.playbook("apply", nodenet_cluster_file="same.json").ok()
+@pytest.mark.parametrize(("play", "variables"), [
+    pytest.param({"pre_tasks": [FAIL], "roles": [ROLE]}, {}, marks=pytest.mark.ci),
+    ({"pre_tasks": [FAIL], "roles": ["metal.nodenet.calico_nat"]}, {}),
+    ({"tasks": [{"ansible.builtin.include_role": {"name": ROLE}}]}, {"node_state": "gone"})],
+    ids=["node", "calico_nat", "arguments of an included role"])
+def test_a_play_that_fails_before_the_role_keeps_the_good_run_in_a_new_directory(fleet, play, variables):
+    shutil.rmtree(fleet.folder / ".nodenet")
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, **play}])
+    fleet.run("site.yml", **variables).failed()
+    assert_kept(fleet)
+    assert not fleet.read(".nodenet/result.json")["complete"]
+
+
+@pytest.mark.play
+def test_a_command_without_changes_keeps_the_run_before_it(fleet):
+    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+    fleet.playbook("apply").ok()
+    assert_kept(fleet)
+
+
+@pytest.mark.play
+def test_reviews_and_a_skipped_role_do_not_hide_the_last_write(fleet):
+    result = fleet.read(".nodenet/result.json")
     fleet.playbook("apply", "--check", **REFUSE).failed("default/web1")
     fleet.playbook("plan", **REFUSE).failed("default/web1")
+    review = {"ansible.builtin.import_role": {"name": ROLE, "tasks_from": "review"}}
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [review]}])
+    fleet.run("site.yml", **REFUSE).failed("default/web1")
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": [{"role": ROLE, "when": False}]}])
+    fleet.run("site.yml").ok()
+    assert fleet.read(".nodenet/result.json") == result
     fleet.playbook("rollback").ok()
     assert not has_rules(fleet)

@@ -273,7 +273,7 @@ def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet
     fleet.playbook("apply", **variables).ok()
     assert names_in(applied) == names_in(units) == []
     assert not fleet.playbook("apply", **variables).ok().changed()
-    fleet.playbook("rollback").ok()
+    fleet.playbook("rollback", nodenet_rollback_run="last_per_node").ok()
     assert fleet.saves() == before
 
 
