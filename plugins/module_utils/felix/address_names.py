@@ -64,6 +64,11 @@ def shown_entries(rules: RuleSet) -> dict[str, dict[str, str]]:
                              for cidr, action in _in_chain([rules], "filter", names.CIDR_BLOCK, _blocks)}}
 
 
+def range_blocked_by(rule: str) -> str:
+    """Return the range of a rule in the chain of blocked ranges; an empty text for any other rule there."""
+    return next((_short(cidr) for cidr, _action in _blocks(rule)), "")
+
+
 def rules_of_chain(rules: RuleSet, table: str, chain: str) -> list[str]:
     """Return the rules of one of Calico's chains, in both backends of iptables and in nftables."""
     return [*(rule for name, content in rules.iptables.items() if name.partition(" ")[0] == table

@@ -133,18 +133,21 @@ def _of_pools(entries: CalicoEntries, links: NodeLinks) -> Iterator[IntendedConn
     address, ports, pattern = map(entries.settings.get, ("nat_outgoing_address", "nat_port_range", "interface_filter"))
     selected = union(behind for link, behind in links.to_hosts.items()
                      if not pattern or intersect(interface_names(link), interface_names(pattern)))
+    servers = subtract(intersect(outside, selected), entries.excluded_hosts)
+    excluded = intersect(outside, entries.excluded_hosts)
+    masqueraded_pods = list(links.pods_in(masqueraded))
     for pool, is_masqueraded in entries.pools.items():
         network = network_ranges(pool)
         if is_masqueraded:
-            aims = [(Aim.GETS_SOURCE, network, subtract(intersect(outside, selected), entries.excluded_hosts)),
-                    (Aim.KEEPS_SOURCE, network, intersect(outside, entries.excluded_hosts))]
+            own_pods = list(links.pods_in(network))
+            aims = [(Aim.GETS_SOURCE, own_pods, servers), (Aim.KEEPS_SOURCE, own_pods, excluded)]
         else:
             # Such a pool can also stand for a network of servers that must see the addresses of pods.
-            aims = [(Aim.KEEPS_SOURCE, subtract(network, masqueraded), outside),
-                    (Aim.KEEPS_SOURCE, masqueraded, intersect(intersect(hosts, network), entries.inner_pools))]
+            aims = [(Aim.KEEPS_SOURCE, list(links.pods_in(subtract(network, masqueraded))), outside),
+                    (Aim.KEEPS_SOURCE, masqueraded_pods, intersect(intersect(hosts, network), entries.inner_pools))]
         yield from (IntendedConnection(EffectKind.POOL, pool, aim, ClientKind.PODS, link, pods, destinations,
                                        network_ranges(address) if address else (), port_range(ports) if ports else ())
-                    for aim, sources, destinations in aims if destinations for link, pods in links.pods_in(sources))
+                    for aim, clients, destinations in aims if destinations for link, pods in clients)
 
 
 def _of_floating_ips(entries: CalicoEntries, links: NodeLinks) -> Iterator[IntendedConnection]:
@@ -165,8 +168,9 @@ def _of_blocked_ranges(entries: CalicoEntries, links: NodeLinks) -> Iterator[Int
     clients = [*((ClientKind.PODS, *pods) for pods in links.pods_in(ANY)),
                *((ClientKind.OUTSIDE, link, behind) for link, behind in links.to_hosts.items())]
     used = union([links.local, *links.to_pods.values()])
+    all_unused = subtract(unmapped(entries, union(map(network_ranges, entries.blocked_ranges))), used)
+    clients = [(client, link, subtract(sources, all_unused) or sources) for client, link, sources in clients if sources]
     for network in entries.blocked_ranges:
-        unused = subtract(unmapped(entries, network_ranges(network)), used)
-        yield from (IntendedConnection(EffectKind.BLOCKED_RANGE, network, Aim.ENDS, client, link,
-                                       subtract(sources, unused) or sources, unused)
-                    for client, link, sources in clients if unused and sources)
+        if unused := intersect(network_ranges(network), all_unused):
+            yield from (IntendedConnection(EffectKind.BLOCKED_RANGE, network, Aim.ENDS, client, link, sources, unused)
+                        for client, link, sources in clients)

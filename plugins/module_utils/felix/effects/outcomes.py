@@ -5,8 +5,10 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
+from itertools import chain
 from typing import NamedTuple, TypeVar
 
 from ...trace.evaluate.address_sets import SetConnector
@@ -14,7 +16,7 @@ from ...trace.evaluate.connection import Exchange, sender
 from ...trace.evaluate.path import NodePath
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.packets import NEW, Branch, Observer, Packets
-from ...trace.model.ranges import NO_INTERFACE, Ranges, contains, interface_names, intersect, single, subtract
+from ...trace.model.ranges import NO_INTERFACE, Ranges, contains, interface_names, intersect, only, single, subtract
 from ...trace.model.routing import NO_ROUTE
 from ...trace.model.rules import ACCEPT, UNKNOWN
 from ...trace.model.values import CLIENT_PORTS, protocol_number
@@ -153,8 +155,12 @@ class _Comparisons(list):  # type: ignore[type-arg]
     __hash__ = object.__hash__  # type: ignore[assignment]
 
 
-def _is_of_floating_ips(_table: str, chain: str) -> bool:
-    return chain.endswith((names.FIP_DNAT, names.FIP_SNAT))
+def _is_of_floating_ips(_table: str, name: str) -> bool:
+    return name.endswith((names.FIP_DNAT, names.FIP_SNAT))
+
+
+def _named_address(tests: Iterable[tuple[int, Ranges, bool]]) -> int | None:
+    return next((values[0] for _position, values, holds in tests if holds and only(values) is not None), None)
 
 
 def answers_by_class(connections: Iterable[IntendedConnection],
@@ -165,21 +171,22 @@ def answers_by_class(connections: Iterable[IntendedConnection],
     ``answer`` must pass the observer to its traces, and must not name the addresses of a floating IP.
     """
     #: For each class: whether the external address (0) or the pod (1) was in each set that it was compared with.
-    classes: dict[object, list[tuple[list[tuple[int, Ranges, bool]], _Answer]]] = {}
+    #: A class that can have only one pod or one external address is listed under that address.
+    classes: dict[object, list[tuple[list[tuple[int, Ranges, bool]], _Answer]]] = defaultdict(list)
     for connection in connections:
         if connection.aim != Aim.REACHES_POD:
             yield connection, answer(connection, None)
             continue
         addresses = connection.destinations[0], connection.target[0]
-        known = classes.setdefault((connection.client, connection.link), [])
-        for tests, shared in known:
+        origin = connection.client, connection.link
+        for tests, shared in chain.from_iterable(classes[origin, address] for address in (*addresses, None)):
             if all(contains(values, addresses[position]) == holds for position, values, holds in tests):
                 yield connection, shared
                 break
         else:
-            observer = Observer(_is_of_floating_ips, _Comparisons())
+            observer = Observer(_is_of_floating_ips, _Comparisons(), needs_each_rule=False)
             own = answer(connection, observer)
-            known.append(([(position, values, contains(values, address))
-                           for compared, values in set(observer.comparisons)
-                           for position, address in enumerate(addresses) if compared == single(address)], own))
+            tests = [(position, values, contains(values, address)) for compared, values in set(observer.comparisons)
+                     for position, address in enumerate(addresses) if compared == single(address)]
+            classes[origin, _named_address(tests)].append((tests, own))
             yield connection, own

@@ -113,8 +113,8 @@ def _future_pods(entries: CalicoEntries, rules: RuleSet, network: Network, inner
     pods = union(network_ranges(route.network) for route in inner)
     taken = union(network_ranges(route.network) for route in network.routes[rules.family]
                   if route.type in (UNICAST, "local") and not route.network.endswith("/0"))
-    mapped = union(map(network_ranges, entries.floating_ips.values()))
+    unavailable = union([taken, *map(network_ranges, entries.floating_ips.values())])
     for pool, is_masqueraded in entries.pools.items():
-        free = subtract(network_ranges(pool), union([taken, mapped]))
+        free = subtract(network_ranges(pool), unavailable)
         if is_masqueraded and free and not intersect(network_ranges(pool), pods):
             yield rules.address_text((free[0] + free[1]) // 2)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from ...netfilter.errors import NetfilterError
@@ -25,6 +26,7 @@ from ..model.rules import (
     UNKNOWN,
     BaseChain,
     Rule,
+    RuleTable,
     RuleVerdict,
 )
 from .rule_set import RuleSet
@@ -67,7 +69,7 @@ class Walk:
         table = self._rules.models[base.table]
         texts, active, next_position = table.chains[chain], [entering], 0
         verdicts: list[RuleVerdict] = []
-        for position in table.candidates(chain, entering, self._summaries is not None):
+        for position in self._candidates(table, chain, entering):
             if self._all_steps and position > next_position:
                 active = [one.after(Step(base.name, base.table, chain, next_position + 1, "", "another destination",
                                          position - next_position)) for one in active]
@@ -94,6 +96,12 @@ class Walk:
             if not active:
                 break
         return verdicts + [RuleVerdict(RETURN, branch) for branch in active]
+
+    def _candidates(self, table: RuleTable, chain: str, branch: Branch) -> Iterable[int]:
+        is_comparison = self._summaries is not None
+        shows_each_rule = self._all_steps and not is_comparison
+        needs_each_rule = shows_each_rule or (branch.observer and branch.observer.needs_each_rule)
+        return table.candidates(chain, branch, is_comparison, not needs_each_rule)
 
     def _send(self, base: BaseChain, rule: Rule, verdict: RuleVerdict, depth: int,
               verdicts: list[RuleVerdict]) -> list[Branch]:

@@ -71,6 +71,8 @@ class Observer(NamedTuple):
     ignores: Callable[[str, str], bool]
     #: Each value of the packet, with the set that it was compared with.
     comparisons: list[tuple[Ranges, Ranges]]
+    #: False if one comparison may stand for all rules of other networks.
+    needs_each_rule: bool = True
 
 
 class Branch(NamedTuple):

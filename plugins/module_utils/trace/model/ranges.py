@@ -112,4 +112,24 @@ def members(numbers: list[int], ranges: Ranges) -> Iterator[int]:
         yield from numbers[bisect_left(numbers, first):bisect_left(numbers, end)]
 
 
+class RangesIndex:
+    """Finds those of many sets that overlap another one, without a look at each."""
+
+    def __init__(self, sets: Iterable[Ranges]) -> None:
+        #: First number, end and position of the intervals, sorted. Each list has those of a similar length.
+        self._by_length: dict[int, list[tuple[int, int, int]]] = {}
+        for first, end, position in sorted((*pair, position) for position, ranges in enumerate(sets)
+                                           for pair in intervals(ranges)):
+            self._by_length.setdefault(1 << (end - first - 1).bit_length(), []).append((first, end, position))
+
+    def overlapping(self, ranges: Ranges) -> list[int]:
+        """Return the positions of the sets that have some of these numbers, in ascending order."""
+        positions: set[int] = set()
+        for longest, known in self._by_length.items():
+            for start, stop in intervals(ranges):
+                near = known[bisect_left(known, (start - longest + 1,)):bisect_left(known, (stop,))]
+                positions.update(position for _first, end, position in near if end > start)
+        return sorted(positions)
+
+
 NO_INTERFACE, LOOPBACK_INTERFACE = interface_names(""), interface_names("lo")

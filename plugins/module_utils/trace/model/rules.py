@@ -110,8 +110,11 @@ class RuleTable(Protocol):
     def compiled(self, rule: str) -> tuple[Rule, ...]:
         """Return what a rule means. Lists of addresses give several rules."""
 
-    def candidates(self, chain: str, branch: Branch, by_port: bool, /) -> Iterable[int]:
-        """Return the positions of a chain's rules. Those for other addresses, or ``by_port`` ports, may be left out."""
+    def candidates(self, chain: str, branch: Branch, by_port: bool, by_network: bool, /) -> Iterable[int]:
+        """Return the positions of a chain's rules. Those for other single destinations may be left out.
+
+        So may those for other ports with ``by_port``, and those for other networks with ``by_network``.
+        """
 
     def expanded(self) -> Mapping[str, Sequence[str]]:
         """Return the chains with one rule for each element of a set, so that each change is one of a rule."""

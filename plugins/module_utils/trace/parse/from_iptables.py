@@ -21,6 +21,7 @@ from ..model.rules import ACCEPT, FILTER, NAT, NAT_PRIORITIES, ROUTE, BaseChain,
 from ..model.values import address_number
 from .iptables_conditions import conditions_of
 from .iptables_targets import WITHOUT_EFFECT, changes_only_mark, statement_of
+from .network_index import NetworkIndex
 
 _HOOKS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 #: Those of ``iptables-nft``. The legacy backend calls ``security`` before ``nat`` in INPUT.
@@ -47,6 +48,8 @@ class _Index(NamedTuple):
     others: list[int]
     #: These again, by their single port. None stands for all other rules.
     by_port: dict[int | None, list[int]]
+    #: And by their networks.
+    by_network: NetworkIndex
 
 
 def _keeping_mapped(rule: str) -> str:
@@ -107,16 +110,18 @@ class IptablesTable:
         return Rule(conditions, (statement_of(rule.target, self._host),), is_stateless=is_stateless,
                     names_interface=any(option[0] in ("-i", "-o") for option in rule.head))
 
-    def candidates(self, chain: str, branch: Branch, by_port: bool) -> Iterable[int]:
-        """Return the positions of all rules but those for single addresses that the packets are not sent to."""
+    def candidates(self, chain: str, branch: Branch, by_port: bool, by_network: bool) -> Iterable[int]:
+        """Return the positions of a chain's rules, without many of those that cannot match."""
         rules, destination = self.chains[chain], branch.packets.destination
         if len(rules) <= _LONG_CHAIN:
             return range(len(rules))
         if id(rules) not in self._cache:
             self._cache[id(rules)] = self._index(rules)
-        _rules, addresses, by_address, others, of_port = self._cache[id(rules)]
+        _rules, addresses, by_address, others, of_port, networks = self._cache[id(rules)]
         port = only(branch.packets.destination_port)
-        if by_port and port is not None and not branch.observer:
+        if by_network and networks:
+            others = networks.positions(branch)
+        elif by_port and port is not None and not branch.observer:
             others = sorted([*of_port.get(None, ()), *of_port.get(port, ())])
         if branch.observer:
             if (id(rules), "set") not in self._cache:
@@ -134,7 +139,7 @@ class IptablesTable:
         for position in others:
             port = _single_port(rules[position])
             by_port.setdefault(int(port[1]) if port else None, []).append(position)
-        return _Index(rules, sorted(by_address), by_address, others, by_port)
+        return _Index(rules, sorted(by_address), by_address, others, by_port, NetworkIndex(rules, others))
 
     def expanded(self) -> Mapping[str, Sequence[str]]:
         """Return the chains. Ipsets are not part of a table."""

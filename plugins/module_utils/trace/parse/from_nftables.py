@@ -18,6 +18,7 @@ from ..model.packets import Branch
 from ..model.ranges import ANY, interface_names, union
 from ..model.rules import LATE_FORWARD, LATE_PREROUTING, BaseChain, Rule, unreadable_rule
 from ..model.values import address_number
+from .network_index import NetworkIndex
 from .nftables_rules import RuleParser
 
 _HOOK = re.compile(r"type (\w+) hook (\w+) (?:device (\S+) |devices = \{(.*?)\} )?priority (-?\w+)(?: ([+-] \d+))?;"
@@ -52,6 +53,7 @@ class NftablesTable:
             if line.startswith("type ") and not table.is_dormant]
         self._compiled: dict[str, tuple[Rule, ...]] = {}
         self._expanded: dict[str, Sequence[str]] = {}
+        self._indexes: dict[str, NetworkIndex] = {}
 
     def _base_chain(self, chain: str, line: str) -> BaseChain:
         found = _HOOK.match(line)
@@ -77,9 +79,14 @@ class NftablesTable:
                 self._compiled[rule] = (unreadable_rule(rule),)
         return self._compiled[rule]
 
-    def candidates(self, chain: str, _branch: Branch, _by_port: bool) -> Iterable[int]:
-        """Return the positions of all rules."""
-        return range(len(self.chains[chain]))
+    def candidates(self, chain: str, branch: Branch, _by_port: bool, by_network: bool) -> Iterable[int]:
+        """Return the positions of a chain's rules, without many of those that cannot match."""
+        rules = self.chains[chain]
+        if not by_network:
+            return range(len(rules))
+        if chain not in self._indexes:
+            self._indexes[chain] = NetworkIndex(rules, range(len(rules)))
+        return self._indexes[chain].positions(branch)
 
     def expanded(self) -> Mapping[str, Sequence[str]]:
         """Return the chains with one rule for each element of a named set: ``ip daddr @name { ELEMENT }``."""
