@@ -28,6 +28,9 @@ def add_bridge(host):
               "ip addr add 10.244.0.1/17 dev cni0; ip link add veth1 up master cni0 type veth peer name pod1\n"
               "ip link set pod1 up; bridge link set dev veth1 hairpin on\n"
               "sysctl -qw net.ipv4.ip_forward=1 net.bridge.bridge-nf-call-iptables=1")
+    # The place of a jump is traced only beside other rules.
+    host.load("ipv4", "*filter\n-A FORWARD -m conntrack --ctstate INVALID -j DROP\nCOMMIT\n"
+                      "*nat\n-A POSTROUTING -s 172.17.0.0/16 -j MASQUERADE\nCOMMIT\n")
 
 
 def add_ip_masq(host, pods):
@@ -36,5 +39,6 @@ def add_ip_masq(host, pods):
     for number, pod in enumerate(pods):
         chain, comment = f"CNI-{number:024x}", f'-m comment --comment "name: \\"bridge\\" id: \\"{number:064x}\\""'
         lines += [f":{chain} - [0:0]", f"-A {chain} -d 10.244.0.0/17 {comment} -j ACCEPT",
-                  f"-A {chain} ! -d 224.0.0.0/4 {comment} -j MASQUERADE", f"-A POSTROUTING -s {pod}/32 {comment} -j {chain}"]
+                  f"-A {chain} ! -d 224.0.0.0/4 {comment} -j MASQUERADE",
+                  f"-A POSTROUTING -s {pod}/32 {comment} -j {chain}"]
     host.load("ipv4", "\n".join(["*nat", *lines, "COMMIT", ""]))

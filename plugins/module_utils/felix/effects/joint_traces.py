@@ -27,7 +27,7 @@ class JointTraces:
     def __init__(self, node: TracedNode, rules: RuleSet, connections: Iterable[IntendedConnection]) -> None:
         self._node, self._rules = node, rules
         alike = defaultdict(list)
-        for connection in connections:
+        for connection in dict.fromkeys(connections):
             if connection.aim != Aim.REACHES_POD:
                 alike[_with(connection, _own_field(connection), ())._replace(entry="")].append(connection)
         self._groups = {connection: group for group in alike.values() if group[1:] for connection in group}

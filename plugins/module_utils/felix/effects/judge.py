@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import chain
 from typing import NamedTuple
 
 from ...messages import one_line
@@ -24,7 +25,8 @@ from ...trace.model.values import network_ranges
 from . import reasons
 from .floating_ips import floating_ip_effects
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections, unmapped
-from .outcomes import GradedWay, WayGrade, certain_misses, graded_ways
+from .joint_traces import JointTraces
+from .outcomes import GradedWay, WayGrade, certain_misses
 from .programs import author_of, is_of_policy
 from .records import EffectKind, EffectState, EntryEffect, NodeEffects, PodStop
 from .traced_node import TracedNode
@@ -38,6 +40,11 @@ class _Side(NamedTuple):
     rules: RuleSet
     entries: CalicoEntries
     connections: Mapping[tuple[EffectKind, str], Sequence[IntendedConnection]]
+    traces: JointTraces
+
+    def ways(self, connections: Iterable[IntendedConnection]) -> list[GradedWay]:
+        """Return the ways of some connections under these rules."""
+        return [way for connection in connections for way in self.traces.ways(connection)]
 
 
 def node_effects(node: NodeState, changes: Sequence[RulesChange], sysctls: Sequence[str] = ()) -> NodeEffects:
@@ -61,7 +68,7 @@ def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str]) -> 
         traced = TracedNode(node, change, entries, sysctls)
         before = after = _side(traced, traced.rules.after, entries)
         if traced.rules.before is not traced.rules.after:
-            before = _side(traced, traced.rules.before, CalicoEntries.of(change.before))
+            before = _side(traced, traced.rules.before, CalicoEntries.of(change.before), after)
         effects = [*_of_networks(traced, before, after), *floating_ip_effects(
             node, traced, entries, None if before is after else before.entries)]
         stops = list(_pod_stops(traced, after))
@@ -72,21 +79,19 @@ def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str]) -> 
                             for kind, entry in entries.keys])
 
 
-def _side(traced: TracedNode, rules: RuleSet, entries: CalicoEntries) -> _Side:
-    connections = defaultdict(list)
+def _side(traced: TracedNode, rules: RuleSet, entries: CalicoEntries, after: _Side | None = None) -> _Side:
+    """``after``: the old rules are also asked what they do with the connections of new entries."""
+    connections: dict[tuple[EffectKind, str], list[IntendedConnection]] = {key: [] for key in entries.keys}
     for connection in intended_connections(entries, traced.links):
         connections[connection.kind, connection.entry].append(connection)
-    return _Side(rules, entries, connections)
+    traced_connections = {**(after.connections if after else {}), **connections}.values()
+    return _Side(rules, entries, connections, JointTraces(traced, rules, chain.from_iterable(traced_connections)))
 
 
 def _with_gaps(effect: EntryEffect, traced: TracedNode) -> EntryEffect:
     if effect.state == EffectState.IN_EFFECT and traced.rules.gaps:
         return effect._replace(state=EffectState.UNKNOWN, reason=traced.rules.gaps[0])
     return effect
-
-
-def _ways(traced: TracedNode, rules: RuleSet, connections: Iterable[IntendedConnection]) -> list[GradedWay]:
-    return [way for connection in connections for way in graded_ways(traced, rules, connection)]
 
 
 def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[EntryEffect]:
@@ -98,9 +103,9 @@ def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[En
         if key[0] == EffectKind.POOL and "dataplane" in after.entries.settings:
             yield effect._replace(reason="Calico's eBPF programs select the packets")
             continue
-        ways = _ways(traced, after.rules, after.connections[key])
+        ways = after.ways(after.connections[key])
         effect = _judged(effect, ways, traced, after)
-        yield effect if before is after else _compared(effect, ways, traced, before, after)
+        yield effect if before is after else _compared(effect, ways, before, after)
 
 
 def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side: _Side) -> EntryEffect:
@@ -143,15 +148,14 @@ def _doubt(rules: RuleSet, way: GradedWay) -> str:
     return next((f"{doubt} is not evaluated" for doubt in doubts), "")
 
 
-def _compared(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, before: _Side,
-              after: _Side) -> EntryEffect:
+def _compared(effect: EntryEffect, ways: list[GradedWay], before: _Side, after: _Side) -> EntryEffect:
     """Add what the run does to an effect."""
     key = effect.kind, effect.entry
-    if key not in before.entries.keys:
+    if key not in before.connections:
         is_candidate = effect.state == EffectState.IN_EFFECT and _asks_for_source(effect, after.entries)
-        old = _ways(traced, before.rules, after.connections[key]) if is_candidate else []
+        old = before.ways(after.connections[key]) if is_candidate else []
         return effect._replace(done_by=_other_author(old))
-    old = _ways(traced, before.rules, before.connections[key])
+    old = before.ways(before.connections[key])
     is_same_entry = before.connections[key] == after.connections[key]
     return effect._replace(is_lost=_become_hits(certain_misses(ways), old),
                            is_gained=is_same_entry and _become_hits(certain_misses(old), ways))
@@ -180,16 +184,16 @@ def _pod_stops(traced: TracedNode, side: _Side) -> Iterator[PodStop]:
     hosts = unmapped(side.entries, union(traced.links.to_hosts.values()))
     pools = union(map(network_ranges, side.entries.pools))
     clients = list(traced.links.pods_in(pools)) or list(traced.links.pods_in(ANY))
-    stopped: dict[str, list[Ranges]] = defaultdict(list)
-    reached: list[Ranges] = []
+    stopped: dict[str, set[Ranges]] = defaultdict(set)
+    reached: set[Ranges] = set()
     with suppress(NetfilterError):
-        for way in _ways(traced, side.rules, (
-                IntendedConnection(EffectKind.POOL, "", Aim.ENDS, ClientKind.PODS, link, pods, hosts)
-                for link, pods in clients if hosts)):
+        for way in side.ways(IntendedConnection(EffectKind.POOL, "", Aim.ENDS, ClientKind.PODS, link, pods, hosts)
+                             for link, pods in clients if hosts):
             if way.grade == WayGrade.HIT and (step := way.exchange.deciding_step).table and not is_of_policy(step):
-                stopped[reasons.of_stop(way.exchange, side.entries)].append(way.packets.destination)
+                stopped[reasons.of_stop(way.exchange, side.entries)].add(way.packets.destination)
             else:
-                reached.append(way.packets.destination)
+                reached.add(way.packets.destination)
+        passing = union(reached)
         for reason, parts in stopped.items():
-            if destinations := subtract(union(parts), union(reached)):
+            if destinations := subtract(union(parts), passing):
                 yield PodStop(side.rules.family, destinations, reason)

@@ -11,11 +11,12 @@ from ...trace.evaluate.connection import Exchange, place_of
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.describe import describe_addresses, describe_ports
 from ...trace.model.packets import Step
-from ...trace.model.ranges import contains, intersect, subtract, union
+from ...trace.model.ranges import contains, subtract, union
 from ...trace.model.routing import NO_ROUTE
 from ...trace.model.rules import ACCEPT, DNAT, NOTRACK, REJECT, SNAT
-from ...trace.model.values import INTERNET, address_number, network_ranges
+from ...trace.model.values import INTERNET, address_number
 from .. import names
+from ..address_names import range_blocked_by
 from .intended import Aim, CalicoEntries, ClientKind
 from .outcomes import ALL_PORTS, GradedWay, WayGrade
 from .programs import author_of
@@ -50,10 +51,8 @@ def of_stop(exchange: Exchange, entries: CalicoEntries) -> str:
     """Return a text such as ``dropped by the policy DROP in chain FORWARD of table filter``."""
     step, last = exchange.deciding_step, exchange.last
     verb = "rejected" if last.verdict == REJECT else "dropped"
-    if step.chain.endswith(names.CIDR_BLOCK):
-        for network in entries.blocked_ranges:
-            if intersect(network_ranges(network), last.branch.packets.destination):
-                return f"{verb} by the blocked range {network}"
+    if step.chain.endswith(names.CIDR_BLOCK) and (network := range_blocked_by(step.rule)) in entries.blocked_ranges:
+        return f"{verb} by the blocked range {network}"
     return f"{verb} by {_with_author(step)}" if step.table else f"{verb}: {step.rule}"
 
 
