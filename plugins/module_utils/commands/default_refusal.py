@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import cache
+from itertools import chain
 
 from ..felix.address_names import BLOCKED_RANGES, FLOATING_IPS, shown_entries
 from ..kube_proxy.nftables.current import service_ranges
@@ -23,12 +24,15 @@ from ..node_state.parts.network import NETWORK, Network
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.lockout import find_lockouts
-from ..reconcile.traffic import known_pods
+from ..reconcile.node_rules import nftables_tables
+from ..reconcile.traffic import known_pods, tracked_hosts
+from ..trace.compare.frontends import cluster_ips, service_addresses
 from ..trace.compare.pools import ALL_POOLS, MASQUERADED_POOLS, set_members
+from ..trace.compare.range_hosts import routed_networks
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.ranges import Ranges, intersect, single, subtract, union
+from ..trace.model.ranges import Ranges, contains, intersect, single, subtract, union
 from ..trace.model.values import network_ranges
 
 #: The sets with the pools of pods. The set of masqueraded pools can also have those of load balancers.
@@ -53,7 +57,7 @@ def refuse_harm(plan: RunPlan, context: RunContext) -> None:
 
 
 def _blocking_ranges(change: RulesChange, context: RunContext) -> Iterator[str]:
-    """Yield a message for each range that begins to block pods, or a host that they need."""
+    """Yield a message for the first range that begins to block pods, or a host that they need."""
     blocked_before = union(_blocked_ranges(change.before).values())
     new_ranges = {text: rest for text, addresses in _blocked_ranges(change.after).items()
                   if (rest := subtract(addresses, blocked_before))}
@@ -61,13 +65,13 @@ def _blocking_ranges(change: RulesChange, context: RunContext) -> Iterator[str]:
         return
     # The node forwards no packet to its own addresses, and translates floating IPs before it drops.
     exempt = union([change.after.local, *map(network_ranges, shown_entries(change.after)[FLOATING_IPS])])
-    in_use = _addresses_in_use(change.after, context, union(new_ranges.values()))
-    for text, addresses in new_ranges.items():
-        for name, used in in_use:
-            if lost := subtract(intersect(addresses, used), exempt):
-                address = change.after.address_text(lost[0])
-                yield f"the range {text} would block the pods: it has {name.format(address)}"
-                break
+    searched = subtract(union(new_ranges.values()), exempt)
+    for name, used in chain(_addresses_in_use(change.after, context, searched),
+                            _other_hosts(change.after, context, list(new_ranges), searched)):
+        if lost := intersect(searched, used):
+            text = next(text for text, addresses in new_ranges.items() if contains(addresses, lost[0]))
+            yield f"the range {text} would block the pods: it has {name.format(change.after.address_text(lost[0]))}"
+            return
 
 
 def _blocked_ranges(rules: RuleSet) -> dict[str, Ranges]:
@@ -82,7 +86,7 @@ def _addresses_in_use(rules: RuleSet, context: RunContext, searched: Ranges) -> 
     """Return the addresses of pods, and of the hosts that they need. Each name has ``{}`` for one of its addresses."""
     network = context.node.read(NETWORK)
     around = Surroundings.of(network, rules.family)
-    endpoints = union(single(address) for table, _chain, rule in rules.translations(searched)
+    endpoints = union(single(address) for table, _name, rule in rules.translations(searched)
                       for address in rules.models[table].new_destinations(rule) if address is not None)
     gateways = union(network_ranges(gateway) for route in around.all_routes if route.table == MAIN_TABLE
                      for gateway, _interface in route.next_hops if gateway)
@@ -94,6 +98,24 @@ def _addresses_in_use(rules: RuleSet, context: RunContext, searched: Ranges) -> 
     return [("the pod {}", around.own_pods), ("the endpoint {}", endpoints),
             *((f"addresses of the pool {text}", addresses) for text, addresses in pools),
             ("the network {} of a bridge", _on_bridges(network, around)), ("the gateway {}", gateways)]
+
+
+def _other_hosts(rules: RuleSet, context: RunContext, new_ranges: Sequence[str],
+                 searched: Ranges) -> Iterator[tuple[str, Ranges]]:
+    """Yield the same for the hosts that routes and connections show in the new ranges of ``service_loop_block``."""
+    own = shown_entries(rules)[BLOCKED_RANGES]
+    ranges = [network_ranges(text) for text in new_ranges if text in own]
+    if not ranges:
+        return
+    routes = context.node.read(NETWORK).routes.get(rules.family, ())
+    routed, tracked = routed_networks(ranges, routes, (), ()), tracked_hosts(rules, intersect(searched, union(ranges)))
+    if not routed and not tracked:
+        return
+    # Only now are the Services worth reading.
+    rules = rules.with_tables({**nftables_tables(context.node, rules.family, [PROXY_TABLE]), **rules.tables})
+    services = service_addresses(rules)
+    yield "the network {}, to which the node has a route", routed_networks(ranges, routes, services, cluster_ips(rules))
+    yield "the host {}, which connections use", subtract(tracked, services)
 
 
 def _on_bridges(network: Network, around: Surroundings) -> Ranges:

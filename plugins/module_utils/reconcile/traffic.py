@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.conntrack import working_paths
 from ..netfilter.nftables.model import NftTable
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.listeners import NODE_LISTENERS
@@ -19,8 +21,9 @@ from ..trace.compare.effects import LOSSES
 from ..trace.compare.pools import CALICO_TABLE, Pools
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import KnownAddresses, RulesChange, TrafficEffects, unfinished_of
+from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
-from ..trace.model.ranges import intersect, union
+from ..trace.model.ranges import Ranges, contains, intersect, single, union
 from ..trace.model.values import network_ranges
 from .node_rules import nftables_tables, other_tables
 
@@ -36,6 +39,8 @@ LAST_RULES = "last rules"
 RELEASED = "released floating IPs"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
+#: The time limit for reading the tracked connections.
+_FLOW_SECONDS = 30
 
 
 def known_pods(family: str, networks: Iterable[str]) -> KnownAddresses:
@@ -61,7 +66,8 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
         empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS),
         released=known_pods(family, node.facts.get(RELEASED, ())).pods))
     change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()),
-                             other_tables=partial(other_tables, node, change.after))
+                             other_tables=partial(other_tables, node, change.after),
+                             tracked_hosts=partial(tracked_hosts, change.before) if node.is_live else None)
     if node.facts.get(HAS_PROPOSED_PODS):
         change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):
@@ -71,6 +77,19 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
         if pools.all and not Pools.of(change.before).all and not Pools.of(change.after).all:
             return change._replace(pools=pools)
     return change
+
+
+def tracked_hosts(rules: RuleSet, addresses: Ranges) -> Ranges:
+    """Return those addresses that are client or receiver of a connection which has worked, and which the node forwards.
+
+    The receiver of a connection to a Service is its endpoint. Raises ``NetfilterError``.
+    """
+    local, hosts = rules.local, set[int]()
+    for path in working_paths(rules.family, time.monotonic() + _FLOW_SECONDS):
+        ends = [end for end in (path.client, path.receiver) if contains(addresses, end)]
+        if ends and not contains(local, path.client) and not contains(local, path.receiver):
+            hosts.update(ends)
+    return union(map(single, hosts))
 
 
 def _with_floating_ips(change: RulesChange, tables: Mapping[str, NftTable]) -> RulesChange:

@@ -16,6 +16,7 @@ from ..model.rules import ACCEPT, UNKNOWN
 from .address_names import AddressName, containing, describe_by_names
 from .difference import TrafficChange
 from .frontends import cluster_ips, service_addresses
+from .range_hosts import ipvs_addresses, routed_networks, shared_networks
 from .traffic import RulesChange
 
 
@@ -52,15 +53,42 @@ class Destinations:
         self.inside = union([rules.addresses.pods, rules.before.local,
                              *(name.addresses for name in self._names if name.is_inside)])
         self.floating_ips = union(name.addresses for name in self._names if name.is_floating_ip)
+        #: The hosts in new blocked ranges that only tracked connections show, after :meth:`read_tracked_hosts`.
+        self.tracked_hosts: Ranges = ()
 
     @cached_property
     def without_hosts(self) -> Ranges:
-        """The addresses of Services, and the ranges for them. A range with pods or nodes is none for Services."""
-        with_hosts = union([self.inside, self._rules.surroundings.networks])
+        """The addresses of Services, and the ranges for them without the hosts that routes or connections show."""
+        unused = subtract(union(name.addresses for name in self._service_ranges),
+                          union([self.routed_networks, self.tracked_hosts]))
+        shared = shared_networks(self._rules.surroundings, self._cluster_ips)
+        return subtract(union([self.of_services, unused]), union([self.inside, shared]))
+
+    @cached_property
+    def _service_ranges(self) -> list[AddressName]:
+        """The ranges with Services. A range with pods or nodes is none for Services."""
         # A DNS cache puts a cluster IP on the node.
-        ranges = [name.addresses for name in self._ranges if self._has_services(name)
-                  and not subtract(intersect(name.addresses, self.inside), self._cached_ips)]
-        return subtract(union([self.of_services, *ranges]), with_hosts)
+        return [name for name in self._ranges if self._has_services(name)
+                and not subtract(intersect(name.addresses, self.inside), self._cached_ips)]
+
+    @cached_property
+    def routed_networks(self) -> Ranges:
+        """The networks with hosts in those ranges for Services that a change blocks or unblocks."""
+        ranges = [name.addresses for name in self._service_ranges if name.changed_entry]
+        if not ranges:
+            return ()
+        routed = routed_networks(ranges, self._rules.surroundings.all_routes, self.of_services, self._cluster_ips)
+        # Felix gives a floating IP a route to its pod.
+        return subtract(routed, self.floating_ips)
+
+    def read_tracked_hosts(self) -> None:
+        """Set ``tracked_hosts``, before anything else is used. Raises ``NetfilterError``."""
+        rules = self._rules
+        if not rules.tracked_hosts or rules.follows_redirects or not any(name.changed_entry for name in self._ranges):
+            return
+        ranges = union(name.addresses for name in self._service_ranges if name.changed_entry)
+        if unused := subtract(ranges, union([self.of_services, self.floating_ips, self.routed_networks])):
+            self.tracked_hosts = rules.tracked_hosts(unused)
 
     @cached_property
     def _cached_ips(self) -> Ranges:
@@ -79,7 +107,11 @@ class Destinations:
 
     @cached_property
     def _cluster_ips(self) -> Ranges:
-        return union([cluster_ips(self._rules.before), cluster_ips(self._rules.after)])
+        return union([cluster_ips(self._rules.before), cluster_ips(self._rules.after), self._in_ipvs])
+
+    @cached_property
+    def _in_ipvs(self) -> Ranges:
+        return ipvs_addresses(self._rules.surroundings.all_routes)
 
     def _is_pool_of_balancers(self, name: AddressName) -> bool:
         """Return whether a pool has addresses of Services, and no sign of pods. Calico's sets do not tell its use."""
@@ -91,7 +123,7 @@ class Destinations:
         return not (has_endpoints or intersect(name.addresses, in_use))
 
     def _has_services(self, name: AddressName) -> bool:
-        return bool(intersect(name.addresses, self.of_services))
+        return bool(intersect(name.addresses, self.of_services) or intersect(name.addresses, self._in_ipvs))
 
     def are_service_addresses(self, addresses: Ranges) -> bool:
         """Return whether all addresses are known to be those of Services, or in a range for them."""

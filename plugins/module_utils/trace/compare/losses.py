@@ -176,6 +176,8 @@ class LossJudge:
         """
         if not self._gets_first_rules or any(outcome.address for outcome in change.before):
             return False
+        if intersect(addresses, self._destinations.tracked_hosts):
+            return False
         frontends = union([self._rules.before.local, self._destinations.of_services])
         if not (self._around.own_pods or self._old.all) or not subtract(addresses, frontends):
             return True

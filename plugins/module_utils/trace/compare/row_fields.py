@@ -24,6 +24,7 @@ from ..model.values import LOOPBACK
 from .address_names import describe_by_names
 from .classes import Shares
 from .deciding_chains import chains_by_receiver
+from .destinations import is_translated
 from .difference import TrafficChange
 from .effects import Effect
 from .entries import explaining_entries
@@ -93,6 +94,7 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
                 "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
                 "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content),
+                **_hosts_in_range(content),
                 "reason": _reason(row, content), **content.warning_fields(row.service),
                 "covered_hosts": texts["covered_hosts"], KEY_TEXTS: key_texts}
     return {"subject": texts["subject"], "service": row.service, "family": row.family,
@@ -151,6 +153,18 @@ def _failure(content: RowContent) -> dict[str, Any]:
                THIS_NODE: any(from_node for _part, from_node in content.failing)}
     return {"failure": failure.value, "failing_clients": [kind for kind, has_kind in clients.items() if has_kind],
             "host_ports": displaced_ports(content.changes, rules)}
+
+
+def _hosts_in_range(content: RowContent) -> dict[str, Any]:
+    """Return the hosts that a range of Services cuts off, and whether the loss is known only from connections."""
+    destinations, rules = content.comparison.destinations, content.comparison.rules.before
+    lost = union(part.hosts for part, _from_node in content.failing if part.is_loss and part.failure == Failure.STOPPED)
+    if not lost or any(map(is_translated, content.changes)):
+        return {}
+    routed = union(network for network in intervals(destinations.routed_networks) if intersect(network, lost))
+    tracked = intersect(destinations.tracked_hosts, lost)
+    return {"routed_networks": describe_addresses(rules, routed) if routed else "",
+            "tracked_hosts": describe_addresses(rules, tracked) if tracked else "", "only_tracked": tracked == lost}
 
 
 def _texts(row: Row, content: RowContent, wording: Wording) -> tuple[dict[str, str], str]:

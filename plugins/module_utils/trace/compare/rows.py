@@ -91,14 +91,14 @@ class FamilyComparison:
         self.rules, self.service_of, self._summaries = rules, service_of, Summaries(budget)
         self.changes, self.unfinished = compare_traffic(rules.before, rules.after, limit, rules.changed_sets,
                                                         self._summaries, rules.destinations)
-        self.others = OtherPrograms(rules)
+        self.others, self.destinations = OtherPrograms(rules), Destinations(rules)
         try:
             self.changes = list(on_exits(self.changes, rules, self._summaries))
             self.changes = [part for change in self.changes for part in self.others.corrected(change)]
             self.unfinished = self.unfinished or self.others.unfinished
+            self.destinations.read_tracked_hosts()
         except NetfilterError as error:
             self.unfinished = self.unfinished or str(error)
-        self.destinations = Destinations(rules)
         self.judge = LossJudge(rules, self.destinations)
         self.other_networks = OtherNetworks(rules, self.trace)
         self.lifts = LiftJudge(rules, self.destinations, service_of, self.trace)

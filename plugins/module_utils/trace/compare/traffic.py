@@ -76,6 +76,8 @@ class RulesChange(NamedTuple):
     follows_redirects: bool = False
     #: Reads the nftables tables of other programs, see ``other_programs.py``. Raises ``NetfilterError``.
     other_tables: Callable[[], AnyTables] = dict
+    #: Returns those of some addresses with which the node forwards a tracked connection. Raises ``NetfilterError``.
+    tracked_hosts: Callable[[Ranges], Ranges] | None = None
 
 
 class _UnlistedChanges(TypedDict, total=False):

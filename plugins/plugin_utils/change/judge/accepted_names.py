@@ -45,6 +45,8 @@ class LostGroup(NamedTuple):
     clients: str = _ALL_CLIENTS
     #: Whether it depends on the pods which hosts lose them, as with the traffic policy Local.
     moves_with_pods: bool = False
+    #: Whether only tracked connections show the loss. A name then covers it on any host.
+    is_only_tracked: bool = False
 
     @property
     def code(self) -> str:
@@ -76,7 +78,8 @@ def lost_groups(change: Change, node_port_options: str) -> Iterator[LostGroup]:
         kinds = (_ALL_CLIENTS,)
     for target in targets:
         for clients in kinds:
-            yield LostGroup(" ".join([*parts, target]), clients, bool(change.service) and is_dropped)
+            yield LostGroup(" ".join([*parts, target]), clients, bool(change.service) and is_dropped,
+                            change.is_only_tracked)
 
 
 def exact_name(subject: str, groups: Iterable[LostGroup], hosts: Collection[str] = ()) -> str:
@@ -114,7 +117,7 @@ class AcceptedNames:
     def covering_group(self, subject: str, group: LostGroup, host: str) -> set[str]:
         """Return the exact names that cover a group of lost connections on a host."""
         return {name.text for name in self._exact.get(_usual_form(_name_of(subject)), ())
-                if group.is_among(name.codes) and (not name.hosts or host in name.hosts)}
+                if group.is_among(name.codes) and (not name.hosts or host in name.hosts or group.is_only_tracked)}
 
 
 def _name_of(subject: str) -> str:

@@ -56,8 +56,11 @@ class ShownLosses(NamedTuple):
             yield from _unknown_losses(traffic)
 
     def has(self, change: Change) -> bool:
-        """Return whether the plan has shown these lost connections."""
-        return all(key in self.keys for key in _keys(change))
+        """Return whether the plan has shown these lost connections.
+
+        A loss that only tracked connections show makes no plan invalid. The gate refuses it unless it is accepted.
+        """
+        return change.is_only_tracked or all(key in self.keys for key in _keys(change))
 
 
 def _unknown_losses(traffic: Traffic) -> Sequence[str]:

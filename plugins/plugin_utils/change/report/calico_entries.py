@@ -173,7 +173,7 @@ def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange],
         effects.insert(0, _own_line(f"forwarded traffic to it is {result}, so {_clients(own)} fail", own, hosts))
     elif sign == ADDED and not lost and any(row.change.is_unused for row in rows):
         effects.append(EffectLine(f"unused addresses and ports are {result}, and Services keep working"))
-    effects += _contents(edit, lost, outlooks)
+    effects += [*_hosts_in_range(own), *_contents(edit, lost, outlooks)]
     warnings = [] if own else _range_warnings(sign, rows)
     return Entry(edit.kind, edit.title, hosts, detail if sign == CHANGED else "", sign, effects, warnings,
                  names=[edit.name], subjects=[edit.name])
@@ -182,6 +182,14 @@ def range_entry(edit: Edit, hosts: Sequence[str], rows: Sequence[CausedChange],
 def _clients(rows: Sequence[CausedChange]) -> str:
     kinds = {kind for row in rows for kind in row.change.failing_clients}
     return " and ".join(text for kind, text in _CLIENTS.items() if kind in kinds) or "clients"
+
+
+def _hosts_in_range(lost: Sequence[CausedChange]) -> Iterator[EffectLine]:
+    """Yield what shows that a range of Services also has hosts."""
+    if routed := [row.change.routed_networks for row in lost if row.change.routed_networks]:
+        yield EffectLine(f"it contains {first_of(sorted(set(routed)))}, to which a node has a route")
+    if tracked := [row.change.tracked_hosts for row in lost if row.change.tracked_hosts]:
+        yield EffectLine(f"it contains {first_of(sorted(set(tracked)))}, which connections use")
 
 
 def _contents(edit: Edit, lost: Sequence[CausedChange], outlooks: Mapping[str, Outlook]) -> Iterator[EffectLine]:

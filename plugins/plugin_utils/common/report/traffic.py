@@ -89,6 +89,11 @@ class Change(NamedTuple):
     reason: str = ""
     #: The hosts in new pools that pods no longer reach.
     covered_hosts: str = ""
+    #: What a range of Services cuts off: networks with a route, and other hosts with a tracked connection.
+    routed_networks: str = ""
+    tracked_hosts: str = ""
+    #: Whether only such connections show the loss. They come and go, on any node.
+    is_only_tracked: bool = False
     #: The ports of the node's own processes that no longer get the connections, such as ``22/tcp``.
     host_ports: tuple[str, ...] = ()
     #: The floating IP that the connections go to.
@@ -216,11 +221,12 @@ def read_change(change: Mapping[str, Any]) -> Change:
     destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
     before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
     texts: dict[str, Any] = {key: str(change.get(key, "")) for key in (
-        "family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces", "lifts", "reason")}
+        "family", "frontend", "failure", "covered_hosts", "floating_ip", "interfaces", "lifts", "reason",
+        "routed_networks", "tracked_hosts")}
     other_networks = tuple(OtherNetwork(item["source"], item["network"], tuple(item["services"]))
                            for item in change.get("other_networks", ()))
     return Change(service, protocol, destination, source, effects, before, after, text, change["subject"],
-                  is_loss=bool(change["loss"]),
+                  is_loss=bool(change["loss"]), is_only_tracked=bool(change.get("only_tracked")),
                   is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
                   foreign_sources=tuple(change.get("foreign_sources", ())), port=int(change.get("port", 0)),
                   failing_clients=tuple(change.get("failing_clients", ())),
