@@ -39,6 +39,7 @@ from .. import names
 from ..address_names import rules_of_chain
 from .exceptions import ExceptionRule, ExceptionSearch, is_exception
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections
+from .joint_traces import JointTraces
 from .outcomes import GradedWay, WayGrade, answers_by_class, certain_misses, graded_ways
 from .records import MISPLACED
 from .traced_node import TracedNode
@@ -160,8 +161,7 @@ class _ParentChain:
         self._traced, self._table, self._jump, self._foreign = traced, table, jump, foreign
         self._connections = connections
         self._rules_with = lru_cache(maxsize=None)(self._new_rules)
-        self._unobserved = lru_cache(maxsize=None)(
-            lambda place, connection: list(graded_ways(traced, self._rules_with(place), connection)))
+        self._traces = lru_cache(maxsize=None)(lambda place: JointTraces(traced, self._rules_with(place), connections))
 
     def _new_rules(self, place: int) -> RuleSet:
         rules = self._traced.rules.after
@@ -176,7 +176,7 @@ class _ParentChain:
 
     def _ways(self, place: int, connection: IntendedConnection, observer: Observer | None) -> list[GradedWay]:
         if observer is None:
-            return self._unobserved(place, connection)
+            return self._traces(place).ways(connection)
         return list(graded_ways(self._traced, self._rules_with(place), connection, observer))
 
     def _any(self, test: Callable[[IntendedConnection, Observer | None], bool]) -> bool:
