@@ -57,7 +57,7 @@ class Events:
 
     def other_controller(self):
         self._world.controller.hand_over()
-        self._model.failures.clear()
+        self._model.last_command = None
 
     def verify(self):
         if not self._model.null:

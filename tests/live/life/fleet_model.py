@@ -123,8 +123,8 @@ class FleetModel:
     runs: int = 0
     #: The number of each run that has armed a guard, by its id.
     run_ids: dict = field(default_factory=dict)
-    #: The way of the last write on each host where it has failed, since the last run that has armed a guard.
-    failures: dict = field(default_factory=dict)
+    #: The number of the run of the last command that may write; 0 if it has none. None if the log has no such command.
+    last_command: int | None = None
 
     @property
     def objects(self):
@@ -207,15 +207,9 @@ class FleetModel:
     def arm(self, run_ids):
         """Begin a run that changes hosts under a guard. ``run_ids``: its id on each of them."""
         self.runs += 1
-        self.failures.clear()
+        self.last_command = self.runs
         for host, run_id in run_ids.items():
             self.nodes[host].last_run = self.run_ids[run_id] = self.runs
-
-    def end_without_guard(self, way, passed, failed):
-        """docs/rollback.md, "Select the run": only an apply makes up for a failed apply."""
-        self.failures = {host: its_way for host, its_way in self.failures.items()
-                         if host not in passed or (way, its_way) == ("role", "apply")}
-        self.failures.update(dict.fromkeys(failed, way))
 
     def pinned_state(self, host, may_move):
         """Return what a plan pins of a node besides its connections. ``may_move``: not the pod of its rules."""
@@ -227,9 +221,9 @@ class FleetModel:
     def undone_by_rollback(self):
         """Return the nodes that have the newest run. docs/rollback.md, "Select the run", has the cases without any."""
         nodes = [self.nodes[host] for host in self.members]
-        if self.failures.keys() & set(self.members) or not all(node.is_up for node in nodes):
+        if not all(node.is_up for node in nodes):
             return []
-        newest = max(node.last_run for node in nodes)
+        newest = max(node.last_run for node in nodes) if self.last_command is None else self.last_command
         return [node for node in nodes if node.undo and node.undo.run == newest]
 
     def roll_back(self, node, is_named):

@@ -211,7 +211,7 @@ class Windows:
         elif not run.code:
             exposed = [host for host in change.old if host not in guarded and change.alters_connections(host)]
             demand(not exposed, 3, f"the run succeeds without a guard on {exposed}")
-        written = self._note_write(way, run, hosts, guarded, rolled_back, effects())
+        written = self._note_write(run, hosts, guarded, rolled_back, effects())
         for host in rolled_back:
             if not model.nodes[host].stored.objects and world.has_options(host):
                 model.nodes[host].keep_handover(change.old[host], change.new[host])
@@ -309,18 +309,13 @@ class Windows:
         ended = {host: last["outcome"] for host in earlier if (last := machines[host].last_guard()) != earlier[host]}
         return list(ended), [host for host, outcome in ended.items() if outcome != "confirmed"]
 
-    def _note_write(self, way, run, hosts, guarded, rolled_back, effects):
+    def _note_write(self, run, hosts, guarded, rolled_back, effects):
         """Tell the model what a run has done by its exit code, its guards and its recap. Return the changed hosts."""
         model, desired = self._model, self._model.desired(hosts)
         with_undo = [host for host in guarded if host in rolled_back or effects[host].changed]
         self._check_offer(run, with_undo)
         if with_undo:
             model.arm({host: self._world.machines[host].last_guard()["run_id"] for host in with_undo})
-        elif way == "apply":
-            model.end_without_guard(way, hosts, hosts if run.code else ())
-        else:
-            failed = re.findall(r"(\w+) +: ok=.* (?:unreachable|failed)=[1-9]", run.stdout)
-            model.end_without_guard("role", re.findall(r"(\w+) +: ok=", run.stdout), failed)
         changed = [host for host in desired if (host in guarded or run.changed(host)) and host not in rolled_back]
         for node in map(model.nodes.get, rolled_back):
             if node.shares_objects and not node.stored.objects:

@@ -155,8 +155,12 @@ class World:
         self.controller.write_inventory(self.model, self.machines, playbook, **by_host or {})
         pod, proxied = self.model.pod, {host: self.machines[host].service_rules() for host in self.model.proxied}
         self._returns = {host: "" for host, node in self.model.nodes.items() if node.undo and node.undo.has_edit_in_gap}
-        run = self.controller.run(typed or ["ansible-playbook", "-i", "inventory.yml", playbook, *options],
-                                  meanwhile=meanwhile, **callbacks)
+        command = typed or ["ansible-playbook", "-i", "inventory.yml", playbook, *options]
+        run = self.controller.run(command, meanwhile=meanwhile, **callbacks)
+        only_reads = {"--check", *(f"metal.nodenet.{name}" for name in ("plan", "verify", "rollback"))} & {*command}
+        # The release before the log has noted only failures.
+        if not only_reads and (run.code or not self.controller.commit):
+            self.model.last_command = 0
         # At once, because kube-proxy repairs a Service when its pod moves.
         self._watch_proxies()
         self._judge_returns(run)
