@@ -209,7 +209,9 @@ FELIX = {
 def felix_findings(items, folder, version):
     for item in (item for item in items if item["kind"] == "ClusterInformation"):
         item["spec"]["calicoVersion"] = version
-    return audit_files(items, folder / "node1", CALICO_MODULES)
+    # The recorded kube-proxy has left route_localnet on when it switched to nftables.
+    return [finding for finding in audit_files(items, folder / "node1", CALICO_MODULES)
+            if finding["code"] != "open-loopback"]
 
 
 @pytest.mark.slow
