@@ -29,6 +29,7 @@ from .stored.formats import (
     OWN_TRIALS,
     ROLLBACK_SNAPSHOT,
     RUN_HISTORY,
+    RUN_NOTES,
     RUN_WRITES,
 )
 
@@ -60,7 +61,8 @@ _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, P
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
                     "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS,
-                    "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS, "left.json": LEFT_RULES}
+                    "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS, "left.json": LEFT_RULES,
+                    "notes.json": RUN_NOTES}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

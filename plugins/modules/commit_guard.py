@@ -234,6 +234,13 @@ runs:
       type: list
       elements: str
       version_added: 0.12.0
+own_rollbacks:
+  description: The runs that the node has rolled back by itself, each with C(run_id) and C(reason). A run is listed
+    until a real run of a role, or a task that arms a guard or rolls that run back, has reported it.
+  returned: for O(state=gathered)
+  type: list
+  elements: dict
+  version_added: 0.14.0
 since_last_run:
   description: What tasks without a guard have changed since the last confirmed run. Healing and the service that
     follows the cluster do not count.

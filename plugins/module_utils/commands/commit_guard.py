@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ..agent.commit_confirm import guard, history, later_changes, left_rules, own_trials, rollback, writes
+from ..agent.commit_confirm import guard, history, later_changes, left_rules, own_trials, rollback, run_notes, writes
 from ..agent.commit_confirm.agent_check import check_guard
 from ..agent.commit_confirm.arming import arm
 from ..agent.commit_confirm.blockers import Blockers
@@ -97,9 +97,20 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
             return {"changed": True}
         agent = install(state_dir, options.agent, options.agent_sha256)
         rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
+        for note in _tell_rollbacks(options):
+            warn(f"the node has rolled back run {note.run_id} by itself: {note.reason}.")
         check_guard(state_dir, agent)
         new = arm(state_dir, options.run, options.timeout, agent, options.controller, options.lock_timeout)
         return {"changed": True, "guard": new.as_result(state_dir)}
+
+
+def _tell_rollbacks(options: GuardOptions, run_id: str = "") -> list[run_notes.RunNote]:
+    """Return the rollbacks that no command has reported, of one run or of all. No later command reports them."""
+    notes = [note for note in run_notes.untold(options.directory) if run_id in ("", note.run_id)]
+    if not options.check_mode:
+        with contextlib.suppress(StateError):
+            run_notes.note_told(options.directory, notes)
+    return notes
 
 
 def _confirm(options: GuardOptions, warn: Warn) -> Result:
@@ -150,6 +161,7 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
         is_armed = current is not None and current.run_id == options.run
         if not options.run or is_armed or (options.undo_confirmed and _is_last_change(options, current)):
             return _roll_back_run(options, current, warn, messages)
+        _tell_rollbacks(options, options.run)
         if left := _run_with_left_rules(options, current):
             return {**_roll_back_left(options, left, warn, messages), **_own_reason(options)}
         return _not_rolled_back(options, current)
@@ -262,7 +274,9 @@ def _carry_out(options: GuardOptions, current: ArmedGuard | None, differs: bool,
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
     """Return the status of the node."""
     return {"changed": False, "status": guard.status(options.directory), "runs": history.as_result(options.directory),
-            "since_last_run": later_changes.as_result(options.directory), "clock": time.time()}
+            "since_last_run": later_changes.as_result(options.directory), "clock": time.time(),
+            "own_rollbacks": [{"run_id": note.run_id, "reason": note.reason}
+                              for note in run_notes.untold(options.directory)]}
 
 
 _STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {
@@ -308,7 +322,7 @@ def _is_last_change(options: GuardOptions, current: ArmedGuard | None) -> bool:
 
 def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str], None]) -> bool:
     if current is not None:
-        rollback.roll_back(options.directory, current, "requested by the user", log, options.lock_timeout,
+        rollback.roll_back(options.directory, current, guard.REQUESTED, log, options.lock_timeout,
                            takeover=options.takeover)
     else:
         rollback.again_after_hang(partial(rollback.roll_back_previous, options.directory, log, options.lock_timeout,

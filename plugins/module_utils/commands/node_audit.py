@@ -11,6 +11,7 @@ import zlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypedDict
 
+from ..agent.commit_confirm import run_notes
 from ..agent.earlier_runs import read_earlier_runs
 from ..agent.modules import MODULES
 from ..audit.audit import ModuleAudit, Read, audit
@@ -25,6 +26,7 @@ from ..diagnosis.networks.all_cnis import AGENTS
 from ..diagnosis.pod_network.agents import DAEMON_CONNECTIONS
 from ..felix.detect.health import FELIX_HEALTH
 from ..felix.detect.sources import LOCAL_SOURCES
+from ..finding import NOTE, Code
 from ..kube_proxy.detect.running import PROXY_ANSWERS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import node_path
@@ -44,6 +46,9 @@ from .privileges import lacks_net_admin
 MORE_PARTS = (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)
 #: A packed response also has this key if checks have crashed.
 TRACEBACKS = "tracebacks"
+OWN_ROLLBACK = Code(
+    "own-rollback", NOTE, "the node has rolled back a write without the controller, and no later run has reported that",
+    "Correct the cause before you write that change again", whole_node=True)
 _MAX_BYTES = 1 << 30
 #: In packed JSON, an object with only this key stands for the bytes with that number.
 _ATTACHMENT = "nodenet attachment"
@@ -141,11 +146,24 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
                         expects_changes=not request.states)
     differing = [audited for audited in audits if audited.result.changed]
     unmatched = differing[0].unmatched if len(differing) == 1 else None
+    notes = _own_rollbacks(request)
+
+    def with_notes(audited: ModuleAudit) -> dict[str, Any]:
+        result = audited.to_json()
+        return {**result, "findings": [*result["findings"], *notes]}
+
     return AuditResponse(
-        modules={audited.module: audited.to_json() for audited in audits}, differs=bool(differing),
+        modules={audited.module: with_notes(audited) for audited in audits}, differs=bool(differing),
         alarms=sorted(name for audited in audits for name in audited.alarms), unmatched=unmatched,
-        if_matched={audited.module: audited.without_differences().to_json() for audited in differing if unmatched},
+        if_matched={audited.module: with_notes(audited.without_differences()) for audited in differing if unmatched},
         state=compress(capture(kernel, MORE_PARTS)) if request.keep_state else b"")
+
+
+def _own_rollbacks(request: AuditRequest) -> list[dict[str, Any]]:
+    """Return a finding for each rollback of this node that no command has reported."""
+    paths = {params["state_dir"] for params in request.modules.values() if not (params["saves"] or request.states)}
+    return [OWN_ROLLBACK.finding(f"run {note.run_id} was rolled back without the controller: {note.reason}").to_json()
+            for path in sorted(paths) for note in run_notes.untold(StateDir(node_path(path)))]
 
 
 def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:

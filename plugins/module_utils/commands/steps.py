@@ -37,6 +37,7 @@ from ..system.end_state import END_STATE
 from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, PlannedRun, planned_rules
 from .missing_input import has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
+from .noted_runs import note_run, read_noted_runs
 from .rule_modules import definition_of, mode_after
 from .run_module import ORIGINS, OpenResult, module_result, validated_run
 from .service_writer import note_writer_change
@@ -53,13 +54,14 @@ def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "bool"},
                             "outlook": {"type": "dict"}, "plans": {"type": "dict"},
-                            "effects": {"type": "dict"}, "own_trials": {"type": "dict"}}, supports_check_mode=True)
+                            "effects": {"type": "dict"}, "own_trials": {"type": "dict"}, "note": {"type": "dict"},
+                            "noted_runs": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
     remembering = _update_stored(steps)
     if module.params["writes"]:
-        run.write(steps, module.params["plans"] or {}, module.params["own_trials"])
+        run.write(steps, module.params["plans"] or {}, module.params["own_trials"], module.params["note"])
     else:
         run.look(steps)
         run.find_cut_bridges(steps)
@@ -71,6 +73,7 @@ def main() -> None:
     exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
               kube_proxy_mode=run.proxy_mode, remembering=remembering, differing=run.differing, outlook=outlook,
               other_guard=_other_guard(steps), effect_warnings=effect_warnings, machine=machine_identity(),
+              noted_runs=read_noted_runs(module.params["noted_runs"]),
               built_in=run.built_in_trials(steps, request["built_in"]) if request and request.get("built_in") else "")
 
 
@@ -126,11 +129,12 @@ class _StepsRun:
             self._is_check = True
             self._add(step, may_write=False)
 
-    def write(self, steps: Sequence[_Step], plans: Mapping[str, str], own_trials: Mapping[str, Any] | None) -> None:
+    def write(self, steps: Sequence[_Step], plans: Mapping[str, str], own_trials: Mapping[str, Any] | None,
+              note: Mapping[str, Any] | None) -> None:
         """Run the steps up to the first that fails.
 
         ``plans``: the ``plan_sha256`` that some modules must still have, unless they have nothing to change. Otherwise
-        no step runs. ``own_trials``: the ``OwnTrials`` for the guard that a step arms.
+        no step runs. ``own_trials``: the ``OwnTrials`` for the guard that a step arms. ``note``: see ``note_run``.
         """
         self.differing = [step["name"] for step in steps if step["name"] in plans
                           and self._checked(step).get("plan_sha256", "") not in ("", plans[step["name"]])]
@@ -140,6 +144,8 @@ class _StepsRun:
             for step in steps:
                 if not self._add(step, may_write=True):
                     return
+                if note and step["module"] == "commit_guard":
+                    note_run(StateDir(step["options"]["state_dir"]), step["options"]["run_id"], note)
                 if own_trials and self._guard and step["module"] == "commit_guard":
                     from ..agent.commit_confirm.own_trials import OwnTrials, writing
                     cleanup.enter_context(writing(self._guard[0], OwnTrials.of_data(own_trials),

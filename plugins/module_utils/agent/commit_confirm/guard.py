@@ -47,6 +47,8 @@ CONFIRMATION = "confirmed"
 ROLLED_BACK = "rolled_back"
 #: Rolled back, except for rules that kube-proxy or Felix owned then. No file has this value: see ``left_rules.py``.
 RULES_LEFT = "rules_left"
+#: The reason of a rollback that a task or a command has asked for.
+REQUESTED = "requested by the user"
 
 _RUN_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}")
 _FIELDS: dict[str, Any] = {"run_id": str, "since": (int, float), "deadline": (int, float), "timer": str, "agent": str,

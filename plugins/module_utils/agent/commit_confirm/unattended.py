@@ -90,4 +90,4 @@ def _try_to_roll_back(state_dir: StateDir, run_id: str, deadline: float | None, 
 def _reason(armed: ArmedGuard) -> str:
     if armed.expired:
         return f"not confirmed until {guard.format_time(armed.deadline)}"
-    return "requested by the user"
+    return guard.REQUESTED

@@ -93,6 +93,8 @@ class HostProgress:
     #: The runs that the playbook rollback has found undoable, and the one that it has undone.
     undoable_runs: Sequence[str] | None = None
     undone: records.RunUndone | None = None
+    #: The reason for each run of an earlier command that the node has rolled back by itself.
+    own_rollbacks: dict[str, str] = field(default_factory=dict)
     #: Its floating IPs when the command first read it, and after its last write.
     old_addresses: Sequence[str] | None = None
     addresses: Sequence[str] = ()
@@ -173,6 +175,8 @@ class HostProgress:
                 self.guards = {other: guard for other, guard in self.guards.items() if run_id not in ("", other)}
                 self.ended_guards.add(run_id)
                 self.has_told_guards = True
+            case records.RolledBackAlone(run_id, reason):
+                self.own_rollbacks[run_id] = reason
             case records.ArmingFailed(run_id) if run_id in self.guards and not self.guards[run_id].deadline:
                 del self.guards[run_id]
 

@@ -155,6 +155,8 @@ class WriteEnded(BatchRecord):
     #: The modules that have changed something, and the steps that have only stored their configuration.
     changes: Sequence[str] = ()
     only_stored: Sequence[str] = ()
+    #: Those of the modules that have added no rule.
+    no_new_rules: Sequence[str] = ()
 
 
 @dataclass(frozen=True)
@@ -302,6 +304,14 @@ class GuardEnded(JournalRecord):
     """The node no longer has the guard of a run. Without a run, it has none at all."""
 
     run_id: str = ""
+
+
+@dataclass(frozen=True)
+class RolledBackAlone(JournalRecord):
+    """The node has rolled back the run of an earlier command by itself."""
+
+    run_id: str
+    reason: str
 
 
 @dataclass(frozen=True)

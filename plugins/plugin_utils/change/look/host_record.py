@@ -67,6 +67,8 @@ class HostRecord:
     #: The result of ``guard_of_other_run`` in the last look, and the seconds that this has taken.
     other_guard: dict[str, Any] = field(default_factory=dict)
     seconds: float = 0
+    #: The result of ``read_noted_runs`` in that look.
+    noted_runs: list[dict[str, Any]] = field(default_factory=list)
     #: The newer Python that the modules have needed; empty if Ansible's has worked.
     python: str = ""
     #: Whether a module has failed because the node shows that its cluster file is partial or old.

@@ -29,6 +29,8 @@ from ....module_utils.reconcile.result import CAUSES, edits_in
 from ...common.report.results import OUTLOOK, error_of
 from ...common.runtime.private_names import task_of
 from ...common.variables.settings import KUBE_PROXY, Options
+from ..journal.entries import enter
+from ..journal.records import RolledBackAlone
 from ..journal.written import note_addresses
 from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
@@ -82,9 +84,15 @@ class NodeModules:
         record, settings, start = self.record, self.settings, time.monotonic()
         steps = {step: self._for_look(step) for step in settings.steps if step != STOP_HEALING}
         has_saves = any(options.values.get("saves") for options in steps.values())
+        reports = bool(record.command) and (settings.is_removal or not is_check)
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request,
-            effects=None if is_check or has_saves else self._effects_request(settings.modules))
+            effects=None if is_check or has_saves else self._effects_request(settings.modules),
+            noted_runs=None if has_saves else {"state_dir": settings.state_dir, "reports": reports})
+        record.noted_runs = plain(fields["noted_runs"])
+        for run in record.noted_runs if reports else ():
+            if run["is_untold"]:
+                enter(RolledBackAlone(run["run_id"], run["reason"]), self.host)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
         record.effect_warnings, record.built_in = plain(fields["effect_warnings"]), plain(fields["built_in"])

@@ -254,7 +254,8 @@ class HostLook:
         record = self.record
         if record.other_guard.get("is_expired"):
             # The timer of that guard should have done this already.
-            rollback = roll_back_run(modules, {"run_id": record.other_guard["guard"]["run_id"]})
+            rollback = roll_back_run(modules, {"run_id": record.other_guard["guard"]["run_id"]},
+                                     "its guard had expired")
             return {} if rollback.failure else {"changed": True}
         lacks_commands = record.missing and any(result.get("failed") for result in modules.results().values())
         return install_packages(modules) if lacks_commands and not self._use["needs_all_hosts"] else {}

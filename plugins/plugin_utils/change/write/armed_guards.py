@@ -21,7 +21,7 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.runtime.python import USED_PYTHON
 from ...common.runtime.transfer import remote_state_dir
 from ..journal.entries import enter
-from ..journal.records import ArmingFailed, GuardArmed, GuardEnded
+from ..journal.records import ArmingFailed, GuardArmed, GuardEnded, RolledBackAlone
 from ..journal.result import CommandResult
 from .commands import confirm_command, console_command
 from .saved.content import SavedGuard
@@ -41,6 +41,8 @@ def enter_guard_result(host: str, arguments: Mapping[str, Any], result: Mapping[
     state, run_id = arguments.get("state"), str(arguments.get("run_id") or "")
     if result.get("failed") and state == "armed" and not check_mode:
         enter(ArmingFailed(run_id), host)
+    for rollback in result.get("own_rollbacks", ()):
+        enter(RolledBackAlone(rollback["run_id"], rollback["reason"]), host)
     guard = result.get("status", result).get("guard")
     if guard and state in ("armed", "gathered"):
         note_guard(host, guard)

@@ -67,27 +67,62 @@ def note_outcomes(folder: str, run_id: str, undone: Mapping[str, tuple[Sequence[
                             for (marks, reason), hosts in hosts_by_change.items()]
 
 
-def rollback_warnings(folder: str, marks: Collection[str]) -> list[str]:
-    """Return a warning if a host with these marks repeats a change that was rolled back."""
-    if not (folder and marks):
+def rollback_warnings(folder: str, marks: Collection[str], of_node: Sequence[UndoneChange] = ()) -> list[str]:
+    """Return a warning if a host with these marks repeats a change that was rolled back.
+
+    ``of_node``: the changes that its node remembers. The log can have more hosts of the same runs.
+    """
+    if not marks:
         return []
-    try:
-        log = read_log(folder)
-    except StateError as error:
-        return [f"{_UNKNOWN}: {error}"]
-    if log.problem:
-        return [f"{_UNKNOWN}: {log.problem}"]
-    repeated = [change for change in log.rolled_back if _is_repeated(change, marks)]
+    logged, problem = _logged_changes(folder)
+    known = {(change.run_id, host) for change in logged for host in change.hosts}
+    changes = [*logged, *(change for change in of_node if (change.run_id, *change.hosts) not in known)]
+    repeated = [change for change in changes if _is_repeated(change, marks)]
+    if problem and not repeated:
+        return [f"{_UNKNOWN}: {problem}"]
     of_last_run = [change for change in repeated if change.run_id == repeated[-1].run_id]
     reasons = ". ".join(f"{compact_hosts(change.hosts)}: {change.reason}" for change in of_last_run)
     return [f"this change was rolled back at {format_time(change.time)}, in run {change.run_id}. {reasons}"
             for change in of_last_run[:1]]
 
 
+def _logged_changes(folder: str) -> tuple[Sequence[UndoneChange], str]:
+    """Return the changes in the log, and why they are unknown if it cannot be read."""
+    if not folder:
+        return [], ""
+    try:
+        log = read_log(folder)
+    except StateError as error:
+        return [], str(error)
+    return log.rolled_back, log.problem
+
+
+def changes_of_node(host: str, noted_runs: Sequence[Mapping[str, Any]]) -> list[UndoneChange]:
+    """Return the changes that a node has rolled back for a cause, and has not confirmed since."""
+    changes: list[UndoneChange] = []
+    for run in noted_runs:
+        if run["is_confirmed"]:
+            changes = [change for change in changes if not _is_repeated(change, run["marks"])]
+        elif not run["is_requested"]:
+            changes.append(UndoneChange(run["run_id"], run["time"] or run["since"], [host], run["reason"],
+                                        run["marks"]))
+    return changes
+
+
 def with_earlier_runs(modules: NodeModules, record: HostChanges) -> HostChanges:
     """Return the record of a host with its warnings about earlier runs."""
-    return record._replace(warnings=[*_guard_warnings(modules.record.other_guard),
-                                     *rollback_warnings(modules.record.folder, marks_of(record.modules))])
+    folder, noted_runs = modules.record.folder, modules.record.noted_runs
+    of_node, marks = changes_of_node(modules.host, noted_runs), marks_of(record.modules)
+    untold_ids = {run["run_id"] for run in noted_runs if run["is_untold"]}
+    untold = [change for change in of_node if change.run_id in untold_ids]
+    repeats = rollback_warnings(folder, marks, of_node)
+    for change in untold if folder else ():
+        # A review of other hosts must warn, too.
+        with suppress(OSError, StateError):
+            note_outcomes(folder, change.run_id, {modules.host: (change.marks, change.reason)}, {}, change.time)
+    own = [f"the node had rolled back run {change.run_id} without the controller: {change.reason}"
+           for change in untold if not any(change.reason in warning for warning in repeats)]
+    return record._replace(warnings=[*_guard_warnings(modules.record.other_guard), *own, *repeats])
 
 
 def _guard_warnings(other: Mapping[str, Any]) -> Iterator[str]:

@@ -22,7 +22,6 @@ from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.runtime.private_names import connection_of, hide_source, task_of
 from ...common.runtime.task_result import shown_as_skipped
-from ...common.terminal import show_warning
 from ..journal import records
 from ..journal.entries import JournalStep, current_entries, enter
 from ..journal.permission import JournalBatch, why_not
@@ -31,7 +30,6 @@ from ..look.host_record import HostRecord
 from ..look.host_settings import PERSISTENCE, HostSettings
 from ..look.host_steps import GUARD, failure_of_execution
 from ..look.modules import NodeModules
-from . import runs
 from .armed_guards import user_and_host
 from .batches import ChangeKind
 from .decision import judged_changes
@@ -75,21 +73,12 @@ def begin_write(modules: NodeModules) -> dict[str, Any]:
     if is_guarded:
         # The write plans again, as the look did, and the connections are repeated after it.
         batch.warn_if_too_slow(window, record.seconds + time.monotonic() - start)
-        _note_run(record.folder, running.begun.run_id, modules.host)
     writes = bool(record.work) or modules.settings.is_removal
     enter_of_batch(records.Prepared(writes, is_guarded, has_trials, len(probes) + bool(probe_tasks),
                                     marks_of(changes.modules), modules.settings.reach, record.system_changes),
                    modules.host)
     return {"probes": probes, "probe_tasks": probe_tasks, "python": record.python, "has_trials": has_trials,
             "has_partner": modules.host in running.begun.partners}
-
-
-def _note_run(folder: str, run_id: str, host: str) -> None:
-    try:
-        runs.save_last_run(folder, run_id, host)
-    except OSError as problem:
-        show_warning(f"nodenet_dir: the run cannot be noted in {folder}: {problem.strerror}. A rollback with "
-                     "--limit must name it in nodenet_rollback_run")
 
 
 def write_in_batch(modules: NodeModules) -> dict[str, Any]:
@@ -106,7 +95,8 @@ def write_in_batch(modules: NodeModules) -> dict[str, Any]:
         return refused_task(problem)
     if not turn.writes:
         return shown_as_skipped()
-    write, seconds = NodeWrite(modules), modules.settings.window.guard_seconds(RunningBatch.of(batch).waves)
+    write = NodeWrite(modules, {"marks": turn.marks})
+    seconds = modules.settings.window.guard_seconds(RunningBatch.of(batch).waves)
     enter(records.WriteSent(), modules.host)
     if turn.is_guarded:
         arming = {"state": "armed", "run_id": run_id, "timeout": seconds, "controller": user_and_host(),
@@ -128,7 +118,12 @@ def _end_of(write: NodeWrite, is_guarded: bool) -> records.WriteEnded:
     changed = {step: result for step, result in write.results.items()
                if is_guarded and step in MODULE_ORDER and result.get("changed")}
     return records.WriteEnded(bool(write.failure), write.may_be_armed, list(changed),
-                              [step for step, result in changed.items() if only_stores(result)])
+                              [step for step, result in changed.items() if only_stores(result)],
+                              [step for step, result in changed.items() if _adds_no_rule(result)])
+
+
+def _adds_no_rule(result: Mapping[str, Any]) -> bool:
+    return "plan" in result and not result["plan"]["rules"]["added"]
 
 
 def confirm_write(modules: NodeModules) -> dict[str, Any]:

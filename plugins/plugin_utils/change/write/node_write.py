@@ -69,8 +69,9 @@ def install_packages(modules: NodeModules) -> dict[str, Any]:
 class NodeWrite:
     """The executions of one task that change a node. No method raises: ``failure`` has the error."""
 
-    def __init__(self, modules: NodeModules) -> None:
-        self._modules, self._settings = modules, modules.settings
+    def __init__(self, modules: NodeModules, note: Mapping[str, Any] | None = None) -> None:
+        """``note``: what the node stores about the run of its guard; see ``note_run``."""
+        self._modules, self._settings, self._note = modules, modules.settings, note
         #: The result of each step that has run, and that of the task if something has failed.
         self.results: dict[str, dict[str, Any]] = {}
         self.failure: dict[str, Any] = {}
@@ -174,7 +175,7 @@ class NodeWrite:
                  own_trials: Mapping[str, Any] | None) -> list[str]:
         modules = self._modules
         results, fields = modules.steps.execute(steps, self._settings.clusters, False, writes=True, plans=plans,
-                                                own_trials=own_trials)
+                                                own_trials=own_trials, note=self._note)
         for step, (_sent, result) in results.items():
             if result.get(AGENT_OUTDATED) and AGENT not in steps:
                 # The installed agent could not read what the module stores.

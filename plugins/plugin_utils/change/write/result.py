@@ -38,6 +38,7 @@ from ..journal.records import CommandBegun, CommandEnded, Left, Reported
 from ..journal.result import APPLY, ROLLBACK, CommandResult, result_of
 from ..records.statistics import write_statistics
 from .armed_guards import console_lines, describe_guards, own_guards
+from .brief_end import MOST_LINES, brief_end, fitted
 from .earlier_runs import note_outcomes
 from .run_ids import new_run_id
 from .runs import enter_command, enter_failure, log_directory
@@ -47,7 +48,14 @@ from .saved.files import folder_lock, last_result, remove_last_result, save_resu
 from .saved.markdown import result_markdown, undo_lines, unfinished_text
 from .trials.batch import take_senders
 from .trials.results import summarise_trials, trial_data
-from .undo_advice import all_undo_commands, rollback_advice, undo_advice, what_undo_leaves
+from .undo_advice import (
+    all_undo_commands,
+    own_rollbacks,
+    partial_undo_advice,
+    rollback_advice,
+    undo_advice,
+    what_undo_leaves,
+)
 
 _UNDONE = (outcomes.ROLLED_BACK, outcomes.UNCONFIRMED)
 #: The outcomes of a host that a command without a run has changed, or may have.
@@ -120,12 +128,23 @@ def finish_result(run: RunState, has_succeeded: bool) -> LastLines:
     tried = summarise_trials(senders)
     own = replace(own_result(result), expectations=[line.strip() for line in tried], trials=trial_data(senders))
     saved, about_file = _save_last(result, own)
-    unfinished = [line for earlier in saved.earlier if earlier.unfinished
-                  for line in (unfinished_text(earlier), *undo_lines(earlier, saved))]
     lines = OutcomeTable(result.outcomes, result.begin.is_check).format(Display().columns).splitlines()
-    for paragraph in filter(None, (tried, unfinished, [*own.advice, *about_file])):
+    stranded = _stranded(result)
+    # Without a file that the user can read, the terminal must have everything.
+    if result.is_write and result.is_complete and saved is not own and not is_awx_job():
+        stranded = fitted([stranded], 1)
+        sentences = [unfinished_text(earlier) for earlier in saved.earlier if earlier.unfinished]
+        paragraphs = [[*map(masked, brief_end(result, senders, sentences, MOST_LINES - len(stranded))), *about_file]]
+    else:
+        paragraphs = [tried, _unfinished_lines(saved), [*own.advice, *about_file]]
+    for paragraph in filter(None, paragraphs):
         lines += ["", *paragraph]
-    return LastLines(own.notes, list(describe_guards(saved.guards, result)), lines, _stranded(result))
+    return LastLines(own.notes, list(describe_guards(saved.guards, result)), lines, stranded)
+
+
+def _unfinished_lines(saved: SavedResult) -> list[str]:
+    return [line for earlier in saved.earlier if earlier.unfinished
+            for line in (unfinished_text(earlier), *undo_lines(earlier, saved))]
 
 
 def own_result(result: CommandResult) -> SavedResult:
@@ -138,7 +157,13 @@ def own_result(result: CommandResult) -> SavedResult:
         reason=masked(result.reason), inventory=begin.inventory, run_ids=run_ids, hosts=hosts,
         host_changes=_host_changes(result), notes=list(map(masked, result.notes)), advice=list(_advice(result)),
         guards=own_guards(result), unfinished=unfinished_hosts(hosts, run_ids), undo=all_undo_commands(result),
-        undone=sorted({host.undone.run_id for host in result.hosts.values() if host.undone}))
+        undone=_undone_runs(result))
+
+
+def _undone_runs(result: CommandResult) -> list[str]:
+    """Return the runs that a rollback has undone. A node can have rolled back by itself since its runs were read."""
+    unchanged = _hosts_with(result, outcomes.UNCHANGED)
+    return sorted({host.undone.run_id for name, host in result.hosts.items() if host.undone and name not in unchanged})
 
 
 def _host_changes(result: CommandResult) -> list[str]:
@@ -164,6 +189,7 @@ def _advice(result: CommandResult) -> Iterator[str]:
     """Yield what the table does not say: why the command has stopped, and what to do next."""
     is_undone = result.is_write and bool(_hosts_with(result, *_UNDONE))
     said = [*result.notes, *(outcome.details for outcome in result.outcomes.values())]
+    yield from own_rollbacks(result)
     if result.reason and not is_undone and not any(result.reason in text for text in said):
         # A reason can also begin with the names of hosts.
         yield masked(re.sub("^the ", "The ", result.reason))
@@ -177,6 +203,7 @@ def _advice(result: CommandResult) -> Iterator[str]:
         yield "Correct the cause, and run the command again."
     if result.is_write:
         yield from what_undo_leaves(result)
+        yield from partial_undo_advice(result)
         yield from undo_advice(result, is_undone) if result.is_ended else _running_undo_advice(result)
     yield from rollback_advice(result)
 

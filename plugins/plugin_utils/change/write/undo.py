@@ -11,6 +11,7 @@ from typing import Any
 from ....module_utils.commands.module_exit import WARNINGS
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
+from ...common.runtime.task_result import masked
 from ...common.runtime.time_limit import TIMED_OUT
 from ..journal.entries import enter
 from ..journal.records import UndoCause, UndoEnded, UndoSent
@@ -30,8 +31,9 @@ def undo_write(modules: NodeModules, failure: Mapping[str, Any]) -> dict[str, An
     member = batch.members[modules.host]
     delay = _delay_of_batch(modules.host) if member.may_be_armed else ""
     cause = next((cause for key, cause in _CAUSES.items() if result.get(key)), UndoCause.FAILED)
-    enter(UndoSent(_error_of_task(failure).removesuffix(".") + delay, cause), modules.host)
-    shown = _roll_back(modules, {"run_id": batch.begun.run_id} if member.may_be_armed else {})
+    error = _error_of_task(failure).removesuffix(".") + delay
+    enter(UndoSent(error, cause), modules.host)
+    shown = _roll_back(modules, {"run_id": batch.begun.run_id} if member.may_be_armed else {}, error)
     tries_again = member.may_be_armed and member.turn.has_trials
     if tries_again:
         note_effect()
@@ -47,12 +49,12 @@ def take_back(modules: NodeModules) -> dict[str, Any]:
     error = f"it shares a floating IP with {compact_hosts(partners)}, which is not confirmed"
     enter(UndoSent(error, UndoCause.PARTNER), modules.host)
     return _roll_back(modules, {"run_id": batch.begun.run_id, "undo_confirmed": True,
-                                "takeover": modules.settings.takeover})
+                                "takeover": modules.settings.takeover}, error)
 
 
-def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, Any]:
+def _roll_back(modules: NodeModules, arguments: Mapping[str, Any], cause: str) -> dict[str, Any]:
     """Run ``commit_guard`` unless there are no arguments. Return the part of its result that the task shows."""
-    write = roll_back_run(modules, arguments) if arguments else NodeWrite(modules)
+    write = roll_back_run(modules, arguments, cause) if arguments else NodeWrite(modules)
     result = write.results.get(GUARD, write.failure)
     enter(UndoEnded(error_of(result), bool(result.get("is_confirmed")), modules.host in TIMED_OUT,
                     result.get("not_restored") or (), bool(result.get("rules_left")), result.get("reason") or ""),
@@ -61,9 +63,9 @@ def _roll_back(modules: NodeModules, arguments: Mapping[str, Any]) -> dict[str, 
             "warnings": [f"{modules.host}: {text}" for text in result.get(WARNINGS) or ()]}
 
 
-def roll_back_run(modules: NodeModules, arguments: Mapping[str, Any]) -> NodeWrite:
-    """Return the execution of ``commit_guard`` with ``state: rolled_back`` and these arguments."""
-    write = NodeWrite(modules)
+def roll_back_run(modules: NodeModules, arguments: Mapping[str, Any], cause: str) -> NodeWrite:
+    """Return the execution of ``commit_guard`` with ``state: rolled_back`` and these arguments. The node notes why."""
+    write = NodeWrite(modules, {"cause": masked(cause)})
     write.run({GUARD: modules.guard_options({"state": "rolled_back", **arguments})})
     return write
 

@@ -44,17 +44,39 @@ def undo_advice(result: CommandResult, has_undone_batch: bool) -> Iterator[str]:
                 yield f"To take {name} back: {undo_commands(result, turn.run_id, [name])[0].command}"
 
 
+def own_rollbacks(result: CommandResult) -> Iterator[str]:
+    """Yield why nodes have rolled back the run of an earlier command by themselves."""
+    hosts_by_rollback = defaultdict(list)
+    for name, host in sorted(result.hosts.items()):
+        for rollback in host.own_rollbacks.items():
+            hosts_by_rollback[rollback].append(name)
+    for (run_id, reason), hosts in hosts_by_rollback.items():
+        yield f"{compact_hosts(hosts)} had rolled back run {run_id} without the controller: {reason}."
+
+
 def what_undo_leaves(result: CommandResult) -> Iterator[str]:
     """Yield the nodes that the undo leaves without rules, and the writes that it does not take back."""
     undoable = result.undoable()
-    for run_id, hosts in undoable.items():
-        yield from _first_rules(result, run_id, hosts)
+    for hosts in undoable.values():
+        if lost := _lost_rules(result, hosts):
+            losses = first_of((f"{compact_hosts(names)} had no {text}" for text, names in lost.items()), "; ")
+            yield f"Before this run, {losses}. So none remain after the undo."
     hosts_by_text = defaultdict(list)
     for name, host in sorted(result.hosts.items()) if undoable else ():
         if text := ", ".join(_not_undone(host)):
             hosts_by_text[text].append(name)
     for text, hosts in hosts_by_text.items():
         yield f"On {compact_hosts(hosts)}, the undo does not take back: {text}."
+
+
+def partial_undo_advice(result: CommandResult) -> Iterator[str]:
+    """Yield the commands that undo a run except on the nodes which that would leave without rules."""
+    for run_id, hosts in result.undoable().items():
+        stripped = {host for names in _lost_rules(result, hosts).values() for host in names}
+        left_out = stripped.union(*(turn.partners for host in stripped if (turn := result.hosts[host].undoable_turn)))
+        others = [host for host in hosts if host not in left_out]
+        for undo in undo_commands(result, run_id, others) if left_out else ():
+            yield f"To undo this run except on {compact_hosts(sorted(left_out))}: {undo.command}"
 
 
 def rollback_advice(result: CommandResult) -> Iterator[str]:
@@ -80,26 +102,22 @@ def _has_rules_left(turn: HostTurn) -> bool:
     return bool(turn.member.undone and turn.member.undone.has_rules_left)
 
 
-def _first_rules(result: CommandResult, run_id: str, hosts: Sequence[str]) -> Iterator[str]:
-    turns = {host: turn for host in hosts if (turn := result.hosts[host].undoable_turn)}
+def _lost_rules(result: CommandResult, hosts: Sequence[str]) -> dict[str, list[str]]:
+    """Return the hosts that lose rules by the undo, by the result of ``_first_rules``."""
     hosts_by_text = defaultdict(list)
-    for host, turn in turns.items():
-        if text := _lost_rules(turn):
+    for host in hosts:
+        if (turn := result.hosts[host].undoable_turn) and (text := _first_rules(turn)):
             hosts_by_text[text].append(host)
-    if not hosts_by_text:
-        return
-    losses = first_of((f"{compact_hosts(names)} had no {text}" for text, names in hosts_by_text.items()), "; ")
-    yield f"Before this run, {losses}. So none remain after the undo."
-    stripped = {host for names in hosts_by_text.values() for host in names}
-    left_out = stripped.union(*(turns[host].partners for host in stripped))
-    for undo in undo_commands(result, run_id, [host for host in hosts if host not in left_out]):
-        yield f"To undo this run except on {compact_hosts(sorted(left_out))}: {undo.command}"
+    return hosts_by_text
 
 
-def _lost_rules(turn: HostTurn) -> str:
+def _first_rules(turn: HostTurn) -> str:
     """Return which rules a node has got for the first time; an empty text if none, or if that is unknown."""
     before = turn.member.confirmed.rules_before if turn.member.confirmed else None
-    first = [module for module in turn.rule_modules if before is not None and module not in (*before, _MOVES)]
+    if before is None:
+        return ""
+    # The snapshot names the modules that had rules. One that has only changed its sets has no rules to lose.
+    first = [module for module in turn.rule_modules if module not in (*before, *turn.kept_write.no_new_rules, _MOVES)]
     if not first:
         return ""
     return f"rules of {', '.join(first)}" if before else "rules"

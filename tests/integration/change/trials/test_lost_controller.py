@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import shutil
 from contextlib import ExitStack
 
 import pytest
@@ -68,6 +69,7 @@ def test_after_the_controller_is_killed(site):
     assert site.fleet.read("state/node2/guard/last.json")["reason"].startswith("not confirmed until")
 
 
+@pytest.mark.ci
 def test_a_broken_connection_does_not_wait_for_the_timer(site):
     rules = site.fleet.saves()
     site.services["db"].endpoints = list(DEAD.values())
@@ -76,3 +78,8 @@ def test_a_broken_connection_does_not_wait_for_the_timer(site):
         wait_until(lambda: DEAD[6] in site.hosts["node2"].save("ipv6"), "the role has written", 240)
     wait_until(lambda: not site.has_guards(), "the node has rolled back", 90)
     assert site.fleet.saves() == rules and not (site.fleet.state_dir("node2") / "guard.log").exists()
+    reason = "to shop/db at 10.96.0.11:5432 worked before the write"
+    assert reason in site.run("rollback", "--limit", "node2").ok().flat
+    shutil.rmtree(site.fleet.folder / "reports")
+    review = site.run("role", "--check", "--limit", "node2").ok().flat
+    assert "this change was rolled back at" in review and reason in review

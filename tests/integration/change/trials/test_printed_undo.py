@@ -103,6 +103,8 @@ def test_a_write_says_what_its_undo_leaves(site, tmp_path, way):
     written = site.run(way, "--limit", "node1,node2").ok()
     assert "Before this run, node2 had no rules." in written.flat
     assert re.search(r"the undo does not take back: [^:]*files", written.flat)
+    assert len(list(filter(None, written.stdout.partition("2 nodes: 2 changed")[2].splitlines()))) <= 4
+    assert "only the handshake" in (site.fleet.folder / "reports/result.md").read_text()
     after = site.fleet.saves()
     run_printed(site, written.stdout.partition("except on node2")[2], 0).ok()
     assert site.fleet.saves() == {**before, "node2": after["node2"]}

@@ -72,7 +72,9 @@ def unfinished_text(saved: SavedResult) -> str:
 
 
 def _headline(result: SavedResult) -> str:
-    runs = as_text("".join(f"Run {run_id}. " for run_id in result.run_ids))
+    # After a failed write, a rollback has the ``run_ids`` of that write, whatever it has undone.
+    run_ids = filter(None, result.undone) if result.command == ROLLBACK else result.run_ids
+    runs = as_text("".join(f"Run {run_id}. " for run_id in run_ids))
     count = as_text(OutcomeTable(result.hosts, check_mode=False).count())
     if result.ended:
         return f"**{count}.** {runs} Ended at {result.ended}."
@@ -109,7 +111,8 @@ def _earlier_section(saved: SavedResult, result: SavedResult) -> list[str]:
         lines += ["", *code_block("text", steps)] if lines else code_block("text", steps)
     if lines and saved.id and saved.run_ids:
         lines += ["", f"Its whole result is in `{own_name(saved.run_ids[0])}.md`."]
-    return section(f"{'Undone' if is_undone(saved, result) else 'Earlier'}: {saved.title}", lines)
+    undone = [run_id for run_id in saved.run_ids if run_id in result.undone]
+    return section(f"Undone: run {', '.join(undone)}" if is_undone(saved, result) else f"Earlier: {saved.title}", lines)
 
 
 def _tally_text(tally: Mapping[str, Any] | None) -> str:

@@ -40,6 +40,8 @@ from ...report.entries import counted_as
 from .batch import SenderKind, SenderTrials
 from .built_in import about_built_in, built_in_trials, without_built_in
 
+_ONLY_HANDSHAKE = "For TCP, only the handshake was tried"
+
 
 class TriedState(TextEnum):
     """What real connections show about an expectation, as the summary counts it."""
@@ -191,15 +193,19 @@ class _EntrySummary:
             return TriedState.UNMET
         return TriedState.PARTLY_TRIED if self.gaps else TriedState.WORKS
 
-    def notes(self, expectation: Expectation, writers: set[str]) -> Iterator[str]:
-        """Yield what the count does not say."""
-        text = expectation.text
+    def warnings(self, text: str) -> Iterator[str]:
+        """Yield what does not work."""
         if self.failures:
             yield f"warning: {join_first(list(dict.fromkeys(self.failures)), 2, '; ')} ({text})"
         if self.unrouted:
             yield self._about_route(text)
         if self.state == TriedState.UNMET:
             yield f"not met: {text}: the review says why. A connection that works does not show who answers"
+
+    def notes(self, expectation: Expectation, writers: set[str]) -> Iterator[str]:
+        """Yield what the count does not say."""
+        text = expectation.text
+        yield from self.warnings(text)
         for gap, names in self.gaps.items():
             where = "" if names == writers and not self.states else f" by {compact_hosts(sorted(names))}"
             yield f"not tried{where}: {text}: {gap}"
@@ -222,6 +228,15 @@ def summarise_trials(senders: Sequence[SenderTrials]) -> list[str]:
     return [*_about_expectations(list(map(without_built_in, senders))), *about_built_in(senders)]
 
 
+def trials_in_brief(senders: Sequence[SenderTrials]) -> tuple[list[str], bool]:
+    """Return the count and the lines about what the user must check, and whether there is such a warning."""
+    own = list(map(without_built_in, senders))
+    warnings = [line for text, summary in _by_entry(own).items() for line in summary.warnings(text)]
+    warnings += _about_new_sources(own)
+    shown = [f"  {join_first(warnings, 2, '. ')}"] if warnings else []
+    return [*_about_expectations(own)[:1], *shown, *about_built_in(senders)], bool(warnings)
+
+
 def _about_expectations(senders: Sequence[SenderTrials]) -> list[str]:
     expectations = {entry.expectation.text: entry.expectation for sender in senders for entry in sender.order.entries}
     summaries = _by_entry(senders)
@@ -235,15 +250,20 @@ def _about_expectations(senders: Sequence[SenderTrials]) -> list[str]:
             *(f"  {line}" for line in (*notes, *_about_handshakes(senders)))]
 
 
-def _about_handshakes(senders: Sequence[SenderTrials]) -> Iterator[str]:
-    working = {trial.entry for _sender, trial in _trials(senders)
-               if trial.target.protocol == TCP and trial.after and trial.after.worked}
-    with_new_source = sorted(working.intersection(text for sender in senders for text in sender.order.with_new_source))
-    if with_new_source:
-        yield ("For TCP, only the handshake was tried. This run changes the address that the server sees, so an "
-               f"application can still refuse it: {first_of(with_new_source, '; ')}")
-    elif working:
-        yield "For TCP, only the handshake was tried"
+def _about_handshakes(senders: Sequence[SenderTrials]) -> list[str]:
+    return (_about_new_sources(senders) or [_ONLY_HANDSHAKE]) if _working_with_tcp(senders) else []
+
+
+def _about_new_sources(senders: Sequence[SenderTrials]) -> list[str]:
+    entries = _working_with_tcp(senders).intersection(
+        text for sender in senders for text in sender.order.with_new_source)
+    return [f"{_ONLY_HANDSHAKE}. This run changes the address that the server sees, so an application can still "
+            f"refuse it: {first_of(sorted(entries), '; ')}"] if entries else []
+
+
+def _working_with_tcp(senders: Sequence[SenderTrials]) -> set[str]:
+    return {trial.entry for _sender, trial in _trials(senders)
+            if trial.target.protocol == TCP and trial.after and trial.after.worked}
 
 
 def trial_data(senders: Sequence[SenderTrials]) -> list[dict[str, Any]]:
