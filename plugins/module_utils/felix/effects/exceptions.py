@@ -124,10 +124,7 @@ class ExceptionSearch:
         """Return the exceptions for the node's pods that ``foreign[start:end]`` lead to, in their order."""
         if start >= end or not self._destinations:
             return []
-        rules = self._traced.rules.after
-        table = rules.iptables[self._table]
-        rules = rules.with_tables({**rules.tables, self._table: Table(
-            {**table.chains, _PARENT: list(foreign[start:end])}, table.policies)})
+        rules = self._rules_with(foreign[start:end])
         unmarked: dict[Step, list[_End]] = defaultdict(list)
         for way in self._other_sources(rules, has_any_mark=False):
             unmarked[way.step].append(way)
@@ -135,8 +132,19 @@ class ExceptionSearch:
         # Open vSwitch and eBPF programs set marks that no trace sees.
         ways += [way for way in self._other_sources(rules, has_any_mark=True)
                  if way.step not in unmarked and target_of(way.step.rule) == "SNAT"]
+        if ways and start:
+            # An earlier rule may take the same packets.
+            reached = {(way.place - start, way.step.rule)
+                       for way in self._other_sources(self._rules_with(foreign[:end]), has_any_mark=True)}
+            ways = [way for way in ways if (way.place, way.step.rule) in reached]
         return [ExceptionRule(start + way.place, way.step, way.packets.source)
                 for way in sorted(ways, key=lambda way: (way.place, way.step.position))]
+
+    def _rules_with(self, parent: Sequence[str]) -> RuleSet:
+        rules = self._traced.rules.after
+        table = rules.iptables[self._table]
+        return rules.with_tables({**rules.tables,
+                                  self._table: Table({**table.chains, _PARENT: list(parent)}, table.policies)})
 
     def _other_sources(self, rules: RuleSet, has_any_mark: bool) -> Iterator[_End]:
         """Yield the packets of the node's pods that get another source than from Calico's chain."""

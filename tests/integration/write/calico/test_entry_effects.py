@@ -9,12 +9,15 @@ from contextlib import ExitStack
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
+from support.drivers.traced_reviews import review, rules_on, write
+from support.harness.agent import Agent
 from support.harness.waiting import wait_until
 from support.networks.cni_node import ADDRESSES, FIRST_NUMBER, FIRST_POD, NODE_PORT, CniNode, Request
 from support.networks.wired_node import run_ip
 
 V4, V6 = ADDRESSES.values()
 POD = V4.ranges.address(FIRST_NUMBER)
+OWN = "192.0.2.99"
 POOLS = [{"cidr": own.pool, "masquerade": True} for own in ADDRESSES.values()]
 MAPPINGS = [{"external": own.floating_ip, "internal": own.ranges.address(FIRST_NUMBER)} for own in ADDRESSES.values()]
 BACKENDS = ["nft", pytest.param("legacy", marks=pytest.mark.slow)]
@@ -161,6 +164,88 @@ def test_an_exception_of_the_administrator_keeps_its_effect(site_with, rule, see
     assert targets(site, "nat", "POSTROUTING")[-2:] == ["cali-POSTROUTING", "FLANNEL-POSTRTG"]
     assert rule.split()[-1 if "SNAT" not in rule else -2] in warning_in(result)
     assert not masquerade(site)["changed"]
+
+
+def site_chain(site, *exceptions, general="-j MASQUERADE"):
+    site.node.ip("addr", "add", f"{OWN}/24", "dev", "eth0")
+    site.node.load("ipv4", "\n".join([
+        "*mangle", f"-A PREROUTING -s {POD} -j MARK --set-xmark 0x2/0xff", "COMMIT",
+        "*nat", ":SITE-NAT -", "-A POSTROUTING -j SITE-NAT", *(f"-A SITE-NAT {rule}" for rule in exceptions),
+        f"-A SITE-NAT -s {V4.pool} ! -d {V4.pool} {general}", "COMMIT", ""]))
+
+
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize(("rule", "seen"), [
+    (f"-s {POD} -j SNAT --to-source {OWN}", OWN), (f"-m mark --mark 0x2/0xff -j SNAT --to-source {OWN}", OWN),
+    (f"-s 10.244.1.0/25 -j SNAT --to-source {OWN}", OWN),
+    # No rule sets this mark.
+    (f"-m mark --mark 0x7/0xff -j SNAT --to-source {OWN}", V4.node),
+    (f"-s {POD} -j ACCEPT", POD), (f"-d {V4.outside} -j ACCEPT", POD)])
+def test_the_jump_moves_above_a_chain_with_an_exception_only_if_that_is_accepted(site_with, rule, seen):
+    site = site_with("flannel", is_started=False)
+    site_chain(site, rule)
+    result = masquerade(site)
+    assert (source(site, V4.outside), states(result)[0]) == (seen, "without_effect")
+    [warning] = [text for text in result["warnings"] if "insert_mode: overrule" in text]
+    assert "stays below" in warning and rule.split(" -j ")[1] in warning
+    assert not masquerade(site)["changed"]
+
+    assert states(masquerade(site, insert_mode="overrule"))[0] == "in_effect"
+    assert source(site, V4.outside) == V4.nat
+    # To move it down again would take the NAT address from all pods.
+    kept = masquerade(site, insert_mode="insert")
+    assert not kept["changed"] and "is above the rule" in " ".join(kept["warnings"])
+
+
+@pytest.mark.sampled(every=4)
+@pytest.mark.parametrize(("exceptions", "general"), [
+    ([], f"-j SNAT --to-source {OWN}"), ([f"-s 10.244.2.25 -j SNAT --to-source {OWN}"], "-j MASQUERADE"),
+    ([f"-s {POD} -j SNAT --to-source {V4.nat}"], "-j MASQUERADE"),
+    ([f"-p {protocol} --dport 4789 -j RETURN" for protocol in ("tcp", "udp")], "-j MASQUERADE")],
+    ids=["one address for all", "pod of another node", "the NAT address", "ports that return"])
+def test_the_jump_moves_above_a_chain_whose_rules_lose_nothing(site_with, exceptions, general):
+    site = site_with("flannel", is_started=False)
+    site_chain(site, *exceptions, general=general)
+    result = masquerade(site)
+    assert (source(site, V4.outside), states(result)[0]) == (V4.nat, "in_effect")
+    assert "insert_mode" not in " ".join(result["warnings"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("mode", "seen"), [("insert", OWN), ("overrule", V4.nat)])
+def test_healing_overrules_an_exception_only_if_the_run_has_accepted_that(site_with, tmp_path, mode, seen):
+    site = site_with("flannel", is_started=False)
+    site_chain(site, f"-s {POD} -j SNAT --to-source {OWN}")
+    agent = Agent(site.node, tmp_path)
+    masquerade(site, insert_mode=mode, **agent.options)
+    site.node.iptables("-t", "nat", "-F", "POSTROUTING")
+    site.node.iptables("-t", "nat", "-A", "POSTROUTING", "-j", "SITE-NAT")
+    agent.ok("heal")
+    assert "cali-POSTROUTING" in targets(site, "nat", "POSTROUTING")
+    assert source(site, V4.outside) == seen
+
+
+def test_the_review_traces_the_jump_where_a_later_module_leaves_it(site_with, tmp_path):
+    site = site_with("flannel")
+    shared = {"backend": "nft", "state_dir": str(tmp_path / "state")}
+    tasks = {"calico_masq": {"pools": POOLS, "nat_outgoing_address": V4.nat, **shared},
+             "floating_ip": {"mappings": [], **shared}}
+    _look, traced = review(site.node, tasks, tmp_path)
+    write(site.node, tasks)
+    assert (rules_on(site.node), source(site, V4.outside)) == (traced, V4.nat)
+
+
+def test_the_review_plans_a_module_that_differs_only_after_an_earlier_one(site_with, tmp_path):
+    site = site_with("flannel")
+    shared = {"backend": "nft", "state_dir": str(tmp_path / "state")}
+    tasks = {"calico_masq": {"pools": POOLS, "insert_mode": "append", **shared},
+             "floating_ip": {"mappings": MAPPINGS, **shared}}
+    write(site.node, tasks)
+    tasks["calico_masq"]["nat_outgoing_address"] = V4.nat
+    look, traced = review(site.node, tasks, tmp_path)
+    assert not look["step_results"]["floating_ip"]["changed"]
+    assert write(site.node, tasks)["step_results"]["floating_ip"]["changed"]
+    assert (rules_on(site.node), source(site, V4.outside)) == (traced, V4.nat)
 
 
 def test_the_server_sees_the_nat_address_behind_a_firewall_that_admits_only_this_server(site_with):
