@@ -281,10 +281,14 @@ argument_specs:
         description:
           - Whether the jumps to C(cali-) chains go before or after all other rules
             of the built-in chains. Detected by default, from C(chainInsertMode).
+          - V(overrule) is like V(insert), and accepts a loss. To give a pool its
+            effect, the jump also goes above a chain that gives some pods, marks
+            or destinations a source address of their own.
         type: str
         choices:
           - insert
           - append
+          - overrule
       calico_nat_state:
         description:
           - V(present) creates, changes and removes chains, rules and sets until
