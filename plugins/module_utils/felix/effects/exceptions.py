@@ -57,11 +57,10 @@ class ExceptionRule(NamedTuple):
 
 
 def without_single_cases(traced: TracedNode, ways: list[GradedWay]) -> list[GradedWay]:
-    """Return the ways of a pool without the misses of a few pods or ports, if its other connections have their aim."""
-    if not any(way.grade == WayGrade.HIT for way in ways):
-        return ways
-    return [way for way in ways
-            if way.grade != WayGrade.MISS or way.connection.aim == Aim.ENDS or not _is_single_case(traced, way)]
+    """Return the ways of a pool without the misses of a few pods or ports, unless no other packets leave the node."""
+    others = [way for way in ways
+              if way.grade != WayGrade.MISS or way.connection.aim == Aim.ENDS or not _is_single_case(traced, way)]
+    return others if any(way.grade in (WayGrade.HIT, WayGrade.MISS) for way in others) else ways
 
 
 def _is_single_case(traced: TracedNode, miss: GradedWay) -> bool:

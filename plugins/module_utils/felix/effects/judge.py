@@ -23,6 +23,7 @@ from ...trace.model.ranges import ANY, Ranges, intersect, subtract, union
 from ...trace.model.rules import SNAT
 from ...trace.model.values import network_ranges
 from . import reasons
+from .exceptions import without_single_cases
 from .floating_ips import floating_ip_effects
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections, unmapped
 from .joint_traces import JointTraces
@@ -104,8 +105,13 @@ def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[En
             yield effect._replace(reason="Calico's eBPF programs select the packets")
             continue
         ways = after.ways(after.connections[key])
-        effect = _judged(effect, ways, traced, after)
-        yield effect if before is after else _compared(effect, ways, before, after)
+        effect = _judged(effect, without_single_cases(traced, ways), traced, after)
+        if before is not after:
+            effect = _compared(effect, ways, before, after)
+        # The run that takes the effect from a single pod or port reports that loss.
+        if effect.is_lost and effect.state != EffectState.WITHOUT_EFFECT:
+            effect = _judged(effect, ways, traced, after)
+        yield effect
 
 
 def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side: _Side) -> EntryEffect:

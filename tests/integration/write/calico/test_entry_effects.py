@@ -162,8 +162,21 @@ def test_an_exception_of_the_administrator_keeps_its_effect(site_with, rule, see
     result = masquerade(site)
     assert source(site, V4.outside) == seen
     assert targets(site, "nat", "POSTROUTING")[-2:] == ["cali-POSTROUTING", "FLANNEL-POSTRTG"]
-    assert rule.split()[-1 if "SNAT" not in rule else -2] in warning_in(result)
+    if rule.startswith("-d"):
+        assert rule.split()[-1] in warning_in(result)
+    else:
+        assert states(result) == ["in_effect", "in_effect"]
     assert not masquerade(site)["changed"]
+
+
+def test_exceptions_for_single_ports_leave_the_pool_in_effect(site_with):
+    site = site_with("flannel", is_started=False)
+    site.node.iptables("-t", "raw", "-A", "PREROUTING", "-p", "udp", "--dport", "4789", "-j", "NOTRACK")
+    site.node.iptables("-t", "nat", "-A", "POSTROUTING", "-p", "tcp", "--dport", "25", "-j", "ACCEPT")
+    site.cni.start()
+    result = masquerade(site)
+    assert (source(site, V4.outside), states(result)) == (V4.nat, ["in_effect", "in_effect"])
+    assert "without effect" not in " ".join(result["warnings"])
 
 
 def site_chain(site, *exceptions, general="-j MASQUERADE"):
