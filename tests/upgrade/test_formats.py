@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
     left_rules,
     old_settings,
     own_trials,
+    run_notes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
@@ -78,8 +79,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import note_outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
     FailedAttempt,
+    enter_run,
     note_attempt,
-    save_last_run,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved.content import SavedGuard, SavedResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
@@ -99,6 +100,7 @@ FILES = {
     "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
     "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
     "guard/trials.json": formats.OWN_TRIALS, "guard/left.json": formats.LEFT_RULES,
+    "guard/notes.json": formats.RUN_NOTES,
     "result.json": formats.WRITE_RESULT, "runs/*": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN,
@@ -145,7 +147,7 @@ def current_formats(folder):
     stale = RULES_STALE.finding("stale", ["default/web"], module="kube_nat_chains")
     audit = Audit({"node1": HostFindings("1.36", (stale,))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
-    save_last_run(str(folder / ".nodenet"), "run-3", "node1")
+    enter_run(str(folder / ".nodenet"), "run-3", ["node1"])
     note_attempt(str(folder / ".nodenet"), ["node1"], FailedAttempt("apply", 1.5))
     note_outcomes(str(folder / ".nodenet"), "run-3", {"node1": (["mark"], "a probe has failed")}, {})
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
@@ -192,6 +194,8 @@ def current_formats(folder):
     left = StateDir(str(folder / "left"))
     left_rules.note_left(left, "run", 1.5, ["kube_nat_chains"], guard.SNAPSHOT)
     found[formats.LEFT_RULES.name].update(keys(json.loads(Path(left.file(*left_rules.LEFT)).read_text())))
+    note = run_notes.RunNote("run", 1.5, ["mark"], 2.5)
+    found[formats.RUN_NOTES.name].update(keys(formats.RUN_NOTES.stamp({"runs": [note._asdict()]})))
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})

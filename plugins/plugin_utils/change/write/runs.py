@@ -109,8 +109,3 @@ def enter_own_guard(variables: Variables, arguments: Mapping[str, Any], host: st
     run_id = arguments.get("state") == "armed" and arguments.get("run_id")
     if run_id and (folder := log_directory(variables)) and has_log(folder):
         enter_run(folder, run_id, [host])
-
-
-def save_last_run(folder: str, run_id: str, host: str) -> None:
-    """Enter a run for one host."""
-    enter_run(folder, run_id, [host])
