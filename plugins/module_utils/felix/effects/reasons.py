@@ -42,9 +42,8 @@ def of_order(ways: Sequence[GradedWay], describe: Callable[[Sequence[GradedWay]]
               and (step := winning_step(way)) and step.effect in (SNAT, DNAT)]
     if not misses:
         return ""
-    return (f"{describe(misses)}. Another nat chain has the same priority as Calico's, so the newer of both wins. The "
-            "kernel does not show which that is, and a reboot can change it. If the other chain is your own, give it "
-            "a later priority")
+    return ("another nat chain has the same priority as Calico's. The newer of both wins, which a reboot can change. "
+            f"If Calico's loses, {describe(misses)}. A chain of your own needs a later priority")
 
 
 def of_stop(exchange: Exchange, entries: CalicoEntries) -> str:
