@@ -90,7 +90,7 @@ def judge_export(compared: Compared, node: NodeState, exported_at: float, is_kep
     the Services to kube-proxy. ``summary`` receives the node's :class:`RulesAge`.
     """
     result, differences = compared.result, compared.result.differences
-    if compared.services and not (result.changed or result.error or result.not_compared):
+    if compared.services and _matches(result):
         _summarize(compared, node, sync_times(node, asks_again=False), exported_at, summary)
     if not (result.changed and differences) or differences.cause or not running_owners(node, has_services=True):
         return None
@@ -103,13 +103,22 @@ def judge_export(compared: Compared, node: NodeState, exported_at: float, is_kep
     if families and _ahead(families, exported_at).keys() >= {*differences.families}:
         _summarize(compared, node, families, exported_at, summary)
         finding = EXPORT_OLD.finding("the export is old: kube-proxy has applied later changes. Not compared", *names)
-    elif is_kept and not families and age > _FRESH_SECONDS and not has_metrics_port(node):
+    elif is_kept and age > _FRESH_SECONDS and _has_no_metrics(node, families):
         finding = EXPORT_MAY_BE_OLD.finding(f"the export is {format_age(age)} old, and kube-proxy does not tell "
                                             f"whether its rules are newer. {_RENEW}. Not compared", *names)
     else:
         return ExportDoubt(result, fix=_RENEW_FIRST)
     return ExportDoubt(RunResult(PlanSummary(), timings=result.timings, detected=result.detected,
                                  warnings=[*result.warnings, finding]), frozenset(services_in(names.names)))
+
+
+def _matches(result: RunResult) -> bool:
+    return not (result.changed or result.error or result.not_compared)
+
+
+def _has_no_metrics(node: NodeState, families: Mapping[str, SyncTimes]) -> bool:
+    """A kube-proxy that has a port for them, and does not answer, hangs."""
+    return not families and not has_metrics_port(node)
 
 
 def _may_be_edit(differences: Differences, families: Mapping[str, SyncTimes], exported_at: float) -> bool:

@@ -181,15 +181,24 @@ def _before_masquerading(request: End, view: NodeView) -> Step | None:
     It ends the table nat above the jump to ``KUBE-POSTROUTING``, or it removes kube-proxy's mark. What a CNI accepts
     below that jump, or marks in other bits, is harmless.
     """
-    branch, mark = request.branch, 1 << view.options.masquerade_bit
+    branch = request.branch
     if request.verdict != rules.ACCEPT or request.is_local or branch.new_source or not branch.original:
         return None
+    return _ending_step(branch, view) or _unmarking_step(branch, view)
+
+
+def _ending_step(branch: Branch, view: NodeView) -> Step | None:
     for step in branch.all_steps():
         if step.target == "KUBE-POSTROUTING":
             break
         if step.hook == "POSTROUTING" and _is_foreign(view, step) and _ends_nat(view, step) and any(
                 rule.endswith("-j KUBE-POSTROUTING") for rule in view.rules.iptables[step.table].chains[step.hook]):
             return step
+    return None
+
+
+def _unmarking_step(branch: Branch, view: NodeView) -> Step | None:
+    mark = 1 << view.options.masquerade_bit
     marking = [step for step in _after_marking(branch, view) if step.effect == rules.MARK and _is_foreign(view, step)]
     return None if branch.mark & mark else next(
         (step for step in reversed(marking) if not (mask := _mask_of_mark(step.rule)) or int(mask[1], 16) & mark), None)

@@ -66,8 +66,8 @@ def explain_tables(params: ProxyParams, node: NodeState, kinds: Differences,
     cause = FLUSHED.message(f"the table does not exist: {', '.join(missing)}") if missing else (
         _other_version(params.layout, versions_from_tables(current.values()))
         or _other_option(options_from_tables(desired), options))
-    return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan),
-                         [family for family, plan in plans.items() if plan])
+    changed = {family: plan for family, plan in plans.items() if plan}
+    return explain_kinds(params, node, kinds, cause, map(is_older_table, changed.values()), list(changed))
 
 
 def _lacks_node_address(selected: Sequence[str], params: ProxyParams, node: NodeState) -> bool:
