@@ -42,7 +42,7 @@ WEB, FAR, DNS = "default/web:http", "default/far:http", "default/dns:http"
 ALL = [DNS, FAR, WEB]
 #: The clients of an audit, as the source and the frontend that ``explain`` is asked about.
 CLIENTS = [("10.244.1.5", "cluster_ip"), ("node-1", "cluster_ip"), ("198.51.100.7", "node_port"),
-           ("192.0.2.50", "node_port")]
+           ("192.0.2.50", "node_port"), (LOCAL, "cluster_ip")]
 #: The findings that concern no connection of these clients, by the beginning of their text, with the reason.
 NOT_EXPLAINED = {"delivery is not checked": "the limit of traces concerns only the audit of all services",
                  "later packets are dropped": "with untracked replies, this happens only to pods of node-2"}
