@@ -36,7 +36,7 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/conformance/felix/test_previewed_manifests.py  tests/unit/plugin_utils/test_planned_input.py
         tests/unit/plugin_utils/test_accepted_names.py
         tests/unit/plugin_utils/test_pinned_window.py  tests/unit/plugin_utils/test_variables_of_all_hosts.py
-        tests/unit/plugin_utils/test_rollback_after_failure.py
+        tests/unit/plugin_utils/test_last_command.py
     """),
     (("follow",), """
         tests/integration/follow/*  tests/unit/agent/follow/*  tests/conformance/test_follow.py
