@@ -17,6 +17,7 @@ from ..reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS, FamilyRules
 from ..trace.compare.surroundings import PodPlace
 from ..trace.evaluate.address_sets import SetConnector, divided
 from ..trace.evaluate.connection import Exchange, sender
+from ..trace.evaluate.later_packets import common_ways
 from ..trace.evaluate.path import End
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import NEW, OUT_INTERFACE, Branch, Packets
@@ -61,7 +62,7 @@ class FamilyTracer:
         self.rules, self._layout, self._listeners = rules, layout, listeners
         self._end = began + TIME_LIMIT
         self._reasons = {side: Reasons(side) for side in (rules.before, rules.after)}
-        self._known_ways: dict[tuple[RuleSet, Packets], Sequence[Way]] = {}
+        self._known_ways: dict[tuple[RuleSet, Packets, bool], Sequence[Way]] = {}
         self._hosts = sorted(map(address_number, of_family([*layout.node_by_pod, *layout.node_by_address],
                                                            rules.family)))
         pods, surroundings = of_family(layout.pods_on(node), rules.family), rules.surroundings
@@ -76,10 +77,11 @@ class FamilyTracer:
         packets = _packets(self._addresses([connection.source]), self._addresses(addresses), connection.protocol,
                            connection.port)
         if connection.client == NODES:
-            return self._both_sides(list(self._of_process(packets, connection.is_bound)))
+            return self._both_sides(list(self._of_process(packets, connection.is_bound)), must_fail)
         if connection.client == PODS:
-            return self._both_sides([(_on(link, packets), "") for link in self.rules.links_to(packets.source)[:1]])
-        return self._both_sides(list(self._from_outside(packets, must_fail)))
+            return self._both_sides([(_on(link, packets), "") for link in self.rules.links_to(packets.source)[:1]],
+                                    must_fail)
+        return self._both_sides(list(self._from_outside(packets, must_fail)), must_fail)
 
     def arrivals(self, target: Target) -> Iterator[Arrival]:
         """Yield what happens on each link to the connections that other nodes send."""
@@ -88,7 +90,7 @@ class FamilyTracer:
         for link in rules.outer_links:
             yield Arrival(target, link, self._both_sides([
                 (_on(link, _packets(others, destinations, target.protocol, target.port)), "")
-                for sources in senders if (others := subtract(sources, destinations))]))
+                for sources in senders if (others := subtract(sources, destinations))], keeps_holes=True))
 
     def _addresses(self, texts: Sequence[str]) -> Ranges:
         """A network stands only for its hosts outside of the cluster."""
@@ -129,18 +131,25 @@ class FamilyTracer:
     def _has_route(self, link: str, source: Ranges) -> bool:
         return bool(intersect(self.rules.surroundings.links_to(single(source[0])), interface_names(link)))
 
-    def _both_sides(self, entering: Sequence[_Entering]) -> BothSides:
+    def _both_sides(self, entering: Sequence[_Entering], keeps_holes: bool) -> BothSides:
+        """A few source ports decide nothing. ``keeps_holes``: except those that pass, which a client can choose."""
         return BothSides.of(*(
             tuple(dict.fromkeys(way._replace(condition=way.condition or condition)
-                                for packets, condition in entering for way in self._ways(side, packets)))
+                                for packets, condition in entering for way in self._ways(side, packets, keeps_holes)))
             for side in (self.rules.before, self.rules.after)))
 
-    def _ways(self, side: RuleSet, packets: Packets) -> Sequence[Way]:
-        if (side, packets) not in self._known_ways:
-            self._known_ways[side, packets] = self._trace(side, packets)
-        return self._known_ways[side, packets]
+    def _ways(self, side: RuleSet, packets: Packets, keeps_holes: bool) -> Sequence[Way]:
+        key = side, packets, keeps_holes
+        if key not in self._known_ways:
+            self._known_ways[key] = self._trace(*key)
+        return self._known_ways[key]
 
-    def _trace(self, side: RuleSet, packets: Packets) -> Sequence[Way]:
+    def _trace(self, side: RuleSet, packets: Packets, keeps_holes: bool) -> Sequence[Way]:
+        def ports_of(exchange: Exchange) -> Ranges:
+            if keeps_holes and exchange.works:
+                return packets.source_port
+            return exchange.request.branch.with_original_source().entered.source_port
+
         unknown = Way(Fate.UNKNOWN, sources=packets.source, destinations=packets.destination)
         if time.monotonic() > self._end:
             return [unknown._replace(reason=f"the traces have reached their time limit of {TIME_LIMIT} seconds",
@@ -150,7 +159,8 @@ class FamilyTracer:
         try:
             exchanges = SetConnector(side, self.rules.outer_links).connect(packets,
                                                                            packets.in_interface == NO_INTERFACE)
-            return [way for exchange in exchanges for way in self._by_presence(side, exchange)]
+            return [way for exchange in common_ways(list(exchanges), ports_of, packets.source_port)
+                    for way in self._by_presence(side, exchange)]
         except NetfilterError as error:
             return [unknown._replace(reason=one_line(error))]
 

@@ -63,7 +63,8 @@ class SetConnector:
                 yield with_doubt(self._rules, exchange)
 
     def _later_ways(self, request: End, from_node: bool) -> list[tuple[End, ...]]:
-        ways = LaterPackets(self._rules, NodePath(self._rules, False), request, from_node).ways()
+        later = LaterPackets(self._rules, NodePath(self._rules, False), request, from_node)
+        ways = later.without_rare_ports(list(later.ways()))
         return [way for way in ways if not self._only_changes_link(request.branch.packets, way[-1].branch)]
 
     def _only_changes_link(self, request: Packets, last: Branch) -> bool:

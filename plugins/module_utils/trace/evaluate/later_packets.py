@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import NamedTuple
+from collections.abc import Callable, Iterator
+from typing import NamedTuple, TypeVar
 
 from ..model.assumptions import Assumption
 from ..model.limits import state_of
@@ -22,7 +22,18 @@ from ..model.packets import (
     Branch,
     Packets,
 )
-from ..model.ranges import ANY, LOOPBACK_INTERFACE, NO_INTERFACE, intersect, only, only_interface, subtract
+from ..model.ranges import (
+    ANY,
+    LOOPBACK_INTERFACE,
+    NO_INTERFACE,
+    Ranges,
+    intersect,
+    intervals,
+    only,
+    only_interface,
+    subtract,
+    union,
+)
 from ..model.rules import ACCEPT, DROP
 from ..model.splits import assume
 from ..model.values import CLIENT_PORTS
@@ -30,6 +41,10 @@ from .forwarding import LOST_REPLY, UNROUTABLE, dropped
 from .path import End, NodePath
 from .rule_set import RuleSet
 from .tracking import TCP
+
+#: Rules that meet at most one source port in so many do not decide whether a connection works.
+_RARE = 1000
+_Way = TypeVar("_Way")
 
 
 class _Flow(NamedTuple):
@@ -105,10 +120,21 @@ class LaterPackets:
     def _needs_rare_port(self, reply: End) -> bool:
         """Return whether a reply is lost only if masquerading picks one of a few ports, such as that of a tunnel."""
         lost = reply.branch.entered.destination_port
-        picked, hit = (sum(end - first for first, end in zip(ports[::2], ports[1::2]))
-                       for ports in (self._received.source_port, lost))
+        picked, hit = count_of(self._received.source_port), count_of(lost)
         # A reply that was translated back has the client's port, whichever one was picked.
         return only(self._sent.source_port) is not None and lost != self._sent.source_port and hit * 10_000 < picked
+
+    def without_rare_ports(self, ways: list[tuple[End, ...]]) -> list[tuple[End, ...]]:
+        """Return ways without the failures that need one of a few source ports, of the client or of masquerading."""
+        def ports_of(way: tuple[End, ...]) -> Ranges:
+            branch = way[-1].branch
+            if way[-1].verdict == ACCEPT:
+                return ANY
+            return branch.entered.destination_port if len(way) == 1 else branch.packets.source_port
+
+        if only(self._sent.source_port) is not None:
+            return ways
+        return common_ways(ways, ports_of, self._received.source_port)
 
     def _follow(self, earlier: Branch, flow: _Flow, from_server: bool, flags: int = 0) -> Iterator[tuple[End, _Flow]]:
         """Yield the ends of the next packet. ``flags``: those of TCP besides ACK."""
@@ -139,6 +165,20 @@ class LaterPackets:
         arriving, lost = assume(Assumption(f"packets reach their receiver through {used}", "the network"))(end.branch)
         return list(filter(None, [arriving and End(ACCEPT, arriving), lost and _lost(
             lost, UNROUTABLE, f"their route uses {used}, but their receiver is behind {usual}")]))
+
+
+def count_of(ports: Ranges) -> int:
+    """Return how many there are."""
+    return sum(end - first for first, end in intervals(ports))
+
+
+def common_ways(ways: list[_Way], ports_of: Callable[[_Way], Ranges], picked: Ranges) -> list[_Way]:
+    """Return ways without those that few of the ``picked`` source ports take, unless these are many together."""
+    most = count_of(picked) // _RARE
+    rare = [ports for ports in map(ports_of, ways) if count_of(ports) <= most]
+    if not rare or count_of(union(rare)) > most:
+        return ways
+    return [way for way in ways if count_of(ports_of(way)) > most] or ways
 
 
 def _from_client_port(packets: Packets) -> Packets:

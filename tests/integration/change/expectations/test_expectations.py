@@ -103,6 +103,19 @@ def test_a_mistake_breaks_its_expectation(reviews, changes, broken, text):
     assert text in reviews.text
 
 
+@pytest.mark.parametrize(("match", "state"), [
+    ("--dport 30080 -j DROP", None), ("--dport 30000:32767 -j DROP", "unknown"), ("--sport 51820 -j DROP", None),
+    ("--sport 51820 -j NOTRACK", None), ("-m multiport --dports 30080,30443,40000 -j DROP", None)])
+@pytest.mark.sampled(every=5)
+def test_a_rule_for_a_few_source_ports_decides_nothing(reviews, match, state):
+    rule, node1 = ["PREROUTING", "-t", "raw", "-p", "tcp", *match.split()], reviews.nodes["node1"]
+    node1.iptables("-A", *rule)
+    try:
+        assert reviews.review([{**LIST[2], "to": "203.0.113.10:80"}], node1={}).get("partner") == state, reviews.text
+    finally:
+        node1.iptables("-D", *rule)
+
+
 @pytest.mark.slow
 def test_a_service_that_the_run_removes_is_broken_by_name_and_by_address(reviews):
     expect = [LIST[2], {"name": "address", "from": "pods", "to": "10.96.0.10:80"}]
