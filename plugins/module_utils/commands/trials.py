@@ -8,6 +8,7 @@ from __future__ import annotations
 import gc
 from collections.abc import Mapping
 from contextlib import ExitStack
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from ansible.module_utils.basic import AnsibleModule
@@ -16,23 +17,28 @@ from ..agent.commit_confirm.trial_phase import repeat, try_for_controller
 from ..expectations.results import as_json, from_json, module_with_objects
 from ..expectations.trials.records import TrialPhase, TrialSet
 from ..expectations.trials.sending import first_trials
+from ..netfilter.errors import NetfilterError
 from ..state_dir import StateDir
 from .module_exit import exit_with
 
 if TYPE_CHECKING:
     from ..expectations.layout import RunObjects
+    from ..expectations.trials.changed_pods import ChangedPods
     from ..node_state.state import NodeState
 
 
 def main() -> None:
     """Run a phase of a ``TrialSet``. With ``expectations``, find its targets first.
 
+    ``write`` selects the source pods. Its keys ``runs``, ``changing`` and ``sysctls`` have the options of each module,
+    the names of those that change rules, and the sysctls that the run sets to 1.
     With ``run_id``, share the results after the write with the guard of that run.
     With ``services``, instead return their remaining ``endpoints`` now, or None if the node cannot know them.
     """
     module = AnsibleModule({"order": {"type": "str"}, "phase": {"type": "str"}, "expectations": {"type": "raw"},
                             "services": {"type": "list", "elements": "str"}, "state_dir": {"type": "path"},
-                            "run_id": {"type": "str"}, "has_probes": {"type": "bool"}}, supports_check_mode=True)
+                            "run_id": {"type": "str"}, "has_probes": {"type": "bool"},
+                            "is_only_writer": {"type": "bool"}, "write": {"type": "raw"}}, supports_check_mode=True)
     # A run creates many small objects and few reference cycles, so garbage collection only costs time.
     gc.disable()
     params = module.params
@@ -41,12 +47,14 @@ def main() -> None:
         exit_with(module, lambda: {"endpoints": remaining_endpoints(StateDir(params["state_dir"]), params["services"])})
     if params["run_id"]:
         exit_with(module, lambda: {"order": as_json(try_for_controller(
-            StateDir(params["state_dir"]), params["run_id"], from_json(params["order"]), params["has_probes"]))})
+            StateDir(params["state_dir"]), params["run_id"], from_json(params["order"]), params["has_probes"],
+            params["is_only_writer"]))})
     exit_with(module, lambda: {"order": as_json(_run(from_json(params["order"]), params["phase"],
-                                                     params["expectations"]))})
+                                                     params["expectations"], params["write"]))})
 
 
-def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None) -> TrialSet:
+def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None,
+         write: Mapping[str, Any] | None) -> TrialSet:
     if phase != TrialPhase.BEFORE:
         return repeat(order, phase)
     # A phase under the guard rarely needs this code, so it loads none of it.
@@ -58,7 +66,26 @@ def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None) ->
         order = TargetFinder(node, from_json(expectations["request"]), _objects(node, expectations),
                              order).completed_order()
     with ExitStack() as cleanup:
-        return first_trials(order, NodeClients(node, order, cleanup).choices)
+        choices = NodeClients(node, order, cleanup).choices
+        if not write:
+            return first_trials(order, choices)
+        changed = cache(partial(_changed_pods, node, write))
+        return first_trials(order, choices,
+                            lambda target, pods: changed().candidates(target, pods) if pods[1:] else [pods])
+
+
+def _changed_pods(node: NodeState, write: Mapping[str, Any]) -> ChangedPods:
+    from ..expectations.trials.changed_pods import ChangedPods
+    from .joint_plans import begin_whole_run, plan_in_order
+    from .run_module import validated_run
+    try:
+        runs = [validated_run(module, options) for module, options in write["runs"]]
+        whole = begin_whole_run(runs)
+        plan_in_order(whole, runs, write["changing"])
+    except (NetfilterError, ValueError):
+        # The write plans again, and reports the error.
+        return ChangedPods(node, (), ())
+    return ChangedPods(whole.node, whole.changes, write["sysctls"])
 
 
 def find_built_in(runs: Mapping[str, Mapping[str, Any]], request: Mapping[str, Any]) -> str:

@@ -68,8 +68,12 @@ def decide_alone(state_dir: StateDir, own: OwnTrials, check_guard: Callable[[], 
     return reason
 
 
-def try_for_controller(state_dir: StateDir, run_id: str, order: TrialSet, has_probes: bool) -> TrialSet:
+def try_for_controller(state_dir: StateDir, run_id: str, order: TrialSet, has_probes: bool,
+                       is_only_writer: bool) -> TrialSet:
     """Return an order with its results after the write, and leave these to the guard. Raises ``NetfilterError``.
+
+    The controller asks when all nodes of the batch are written. What this node has tried before may be older than the
+    write of another one, so it counts only with ``is_only_writer``.
 
     The connections are opened by a process of its own, which goes on if the controller and its session end or freeze.
     """
@@ -79,7 +83,7 @@ def try_for_controller(state_dir: StateDir, run_id: str, order: TrialSet, has_pr
     def answer() -> None:
         try:
             with own_trials.turn(state_dir, seconds):
-                reply = {"order": as_json(_completed(state_dir, run_id, order, has_probes))}
+                reply = {"order": as_json(_completed(state_dir, run_id, order, has_probes, is_only_writer))}
         except Exception as error:
             reply = {"error": str(error) if isinstance(error, NetfilterError) else repr(error)}
         with os.fdopen(write_end, "w", encoding="utf-8") as writer:
@@ -99,7 +103,7 @@ def try_for_controller(state_dir: StateDir, run_id: str, order: TrialSet, has_pr
     return TrialSet(*from_json(result["order"]))
 
 
-def _completed(state_dir: StateDir, run_id: str, order: TrialSet, has_probes: bool) -> TrialSet:
+def _completed(state_dir: StateDir, run_id: str, order: TrialSet, has_probes: bool, is_only_writer: bool) -> TrialSet:
     own = own_trials.read(state_dir, run_id)
     if own is None:
         return repeat(order, TrialPhase.AFTER)
@@ -108,6 +112,8 @@ def _completed(state_dir: StateDir, run_id: str, order: TrialSet, has_probes: bo
         return own.order
 
     def is_settled(trial: ExpectedTrial) -> bool:
+        if not is_only_writer:
+            return False
         # A probe can change the node or its pods, and the connections follow the probes.
         return trial.after is not None and not trial.after.gap and (trial.target.is_sensitive or not has_probes)
 

@@ -28,8 +28,6 @@ from ..results import ExpectationRequest
 from .records import EntryTargets, ExpectedTrial, TrialSet
 from .targets import TargetFinder
 
-#: So many pods of a pool are tried until one works, because a network policy or a sidecar can stop a pod.
-_MOST_CANDIDATES = 3
 _EVERYWHERE = ("0.0.0.0/0", "::/0")
 
 
@@ -78,7 +76,7 @@ class NodeClients:
         for pod in pods:
             if family_in(pod.address) == family:
                 groups[self._pools_of(pod.address)].append(pod)
-        return [group[:_MOST_CANDIDATES] for group in groups.values()]
+        return list(groups.values())
 
     @cached_property
     def _pools(self) -> list[NetworkAddresses]:

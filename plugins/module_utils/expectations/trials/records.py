@@ -18,6 +18,8 @@ from ..expectation import Expectation
 
 #: A round has enough connections to meet each of so many endpoints.
 MOST_ENDPOINTS = 30
+#: So many pods of a pool are tried until one works, because a network policy or a sidecar can stop a pod.
+MOST_CANDIDATES = 3
 #: Standard deviations by which more connections must fail, if an endpoint may have been dead before the write.
 _SIGNIFICANT = 3.3
 

@@ -17,7 +17,17 @@ from ...netfilter.model import IPV4
 from ...sender.attempts import Connection, family_in
 from ...sender.packets import open_socket
 from ...sender.pods import Source, find_pods
-from .records import NO_CLIENT_LEFT, EntryTargets, ExpectedTrial, Tally, TrialPhase, TrialSet, pod_key
+from .records import (
+    MOST_CANDIDATES,
+    NO_CLIENT_LEFT,
+    EntryTargets,
+    ExpectedTrial,
+    Tally,
+    TrialPhase,
+    TrialSet,
+    TrialTarget,
+    pod_key,
+)
 from .rounds import measure
 
 #: With those of their rounds, this many trials stay below the usual limit of 1,024 open files.
@@ -30,8 +40,10 @@ _NO_LASTING_CLIENT = Tally(gap="each of its source pods has ended during its con
 _Substitutes = Callable[[Sequence[ExpectedTrial], ExitStack], list[list[Source]]]
 
 
-def first_trials(order: TrialSet, choices: Callable[[EntryTargets, str], list[list[Source]]]) -> TrialSet:
-    """Return an order with its trials before the write. ``choices``: see ``NodeClients``."""
+def first_trials(order: TrialSet, choices: Callable[[EntryTargets, str], list[list[Source]]],
+                 divide: Callable[[TrialTarget, list[Source]], list[list[Source]]] = lambda _target, pods: [pods],
+                 ) -> TrialSet:
+    """Return an order with its trials before the write. See ``NodeClients.choices`` and ``ChangedPods.candidates``."""
     jobs, later = [], []
     for entry in order.entries:
         for target in entry.targets:
@@ -41,7 +53,8 @@ def first_trials(order: TrialSet, choices: Callable[[EntryTargets, str], list[li
                 continue
             trial = trial._replace(is_hopeless=target.label in order.hopeless and not target.is_moving)
             try:
-                jobs += [(trial, candidates) for candidates in choices(entry, family_in(target.address))]
+                jobs += [(trial, candidates[:MOST_CANDIDATES]) for clients in choices(entry, family_in(target.address))
+                         for candidates in divide(target, clients)]
             except NetfilterError as error:
                 if not (order.is_optional or entry.is_built_in):
                     raise

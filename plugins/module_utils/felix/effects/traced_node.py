@@ -51,11 +51,7 @@ class TracedNode:
             raise NetfilterError("the routes of the node are unknown")
         after = _without_services(change.after, with_services)
         before = after if change.before is change.after else _without_services(change.before, with_services)
-        outer = set(outer_links(network, family, Surroundings.of(network, family), ()))
-        inner = [route for route in network.routes[family] if _leads_to_pods(route, network, outer)]
-        if sum(only(network_ranges(route.network)) is not None for route in inner) > 1:
-            present = _without_services(read_all_rules(node, family, with_proxy_table=False)[0], False)
-            network = _with_joined_links(network, family, inner, {*_words_in(present), *_words_in(after)})
+        inner, network = _routes_to_pods(network, family), with_joined_pod_links(node, after)
         self.rules = FamilyRules(node, (before, after), sysctls, list(_future_pods(entries, after, network, inner)), (),
                                  network, with_proxy_table=False)
         behind = {link: addresses for link, addresses in self.rules.behind.items() if link}
@@ -67,6 +63,21 @@ class TracedNode:
         """Raise ``NetfilterError`` if the time limit has ended."""
         if time.monotonic() > self._end:
             raise NetfilterError(f"the traces have reached their time limit of {TIME_LIMIT} seconds")
+
+
+def with_joined_pod_links(node: NodeState, planned: RuleSet) -> Network:
+    """Return the network of a node, with one link for all pods whose own links no rule tells apart."""
+    network, family = node.read(NETWORK), planned.family
+    inner = _routes_to_pods(network, family)
+    if sum(only(network_ranges(route.network)) is not None for route in inner) < 2:
+        return network
+    present = _without_services(read_all_rules(node, family, with_proxy_table=False)[0], False)
+    return _with_joined_links(network, family, inner, {*_words_in(present), *_words_in(planned)})
+
+
+def _routes_to_pods(network: Network, family: str) -> list[Route]:
+    outer = set(outer_links(network, family, Surroundings.of(network, family), ()))
+    return [route for route in network.routes.get(family, ()) if _leads_to_pods(route, network, outer)]
 
 
 def _without_services(rules: RuleSet, keeps_chains: bool) -> RuleSet:

@@ -69,9 +69,10 @@ class GuardedNode:
             environment={"PYTHONPATH": str(SITE)})
         assert [step.get("msg") for step in result["step_results"].values()] == [None, None]
 
-    def try_after(self, has_probes=False):
+    def try_after(self, has_probes=False, is_only_writer=True):
         """Return why the controller would undo the write."""
-        order = self._phase(self.order, "after", run_id="run-1", state_dir=self.state_dir, has_probes=has_probes)
+        order = self._phase(self.order, "after", run_id="run-1", state_dir=self.state_dir, has_probes=has_probes,
+                            is_only_writer=is_only_writer)
         return why_not_confirmed([SenderTrials(SenderKind.WRITER, "node1", order)])
 
     def own_results(self):
@@ -142,6 +143,17 @@ def test_the_node_confirms_nothing_and_the_controller_uses_its_connection(site, 
     guarded.agent.wait_until_disarmed()
     assert site.servers.clients[SPARE[4], 5432] == count
     assert not own_trials.read(guarded.agent.state, "run-1")
+
+
+@pytest.mark.slow
+def test_a_connection_from_before_the_write_of_another_node_confirms_nothing(site, guarded):
+    site.services["db"].endpoints = list(SPARE.values())
+    guarded.try_before(DB)
+    guarded.write([0])
+    assert guarded.own_results()[0].after.worked
+    site.hosts["router"].iptables("-I", "INPUT", "-d", SPARE[4], "-p", "tcp", "-j", "REJECT",
+                                  "--reject-with", "tcp-reset")
+    assert "worked before the write, and was refused after it" in guarded.try_after(is_only_writer=False)
 
 
 @pytest.mark.slow

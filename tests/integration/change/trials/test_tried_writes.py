@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 import yaml
 from support.harness.waiting import wait_until
-from support.networks.path_network import FAR, INTERNAL
-from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite, pods, target, written_batches
+from support.networks.path_network import FAR, INTERNAL, POD
+from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite, pods, routed_pod, target, written_batches
 from support.packets.servers import working
 
 DB, WEB = {"from": "pods", "to": "shop/db"}, {"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}
@@ -55,6 +55,26 @@ def test_a_write_that_breaks_a_connection_is_undone(site, way):
         "was refused after it. It works again", "not reached node[2-3]",
         "3 expectations: 1 works, 1 broken by this run, 1 not tried",
         "not tried: pods to outside: name an address and a port", play={"serial": 1})
+
+
+@pytest.mark.play
+@pytest.mark.parametrize("is_built_in", [pytest.param(True, marks=pytest.mark.ci), False])
+def test_a_trial_starts_in_a_pod_whose_connection_changes(tmp_path, is_built_in):
+    with ExitStack() as stack:
+        site = TriedSite(stack, tmp_path, with_calico=True)
+        site.services["default/kubernetes"] = site.services["db"]
+        site.services["db"] = site.services.pop("inner")
+        site.write_unprotected()
+        node1, exempt, blocked = site.hosts["node1"], POD[4].format(1).rpartition(".")[0] + ".60", INTERNAL[4].format(9)
+        # Without the traces, this pod would be the first choice.
+        stack.enter_context(routed_pod(node1, exempt))
+        node1.iptables("-t", "nat", "-I", "POSTROUTING", "-s", exempt, "-d", FAR[4], "-j", "SNAT",
+                       "--to-source", INTERNAL[4].format(1))
+        node1.ip("addr", "add", blocked, "dev", "lo")
+        site.options["calico_masq"]["nat_outgoing_address"] = blocked
+        site.set([] if is_built_in else [{"from": "pods", "to": target(FAR[4], 5432)}], is_demanded=False)
+        assert is_undone(site, "role", "(shop/pod1|10.244.1.11) on node1 to .*:5432 worked before the write",
+                         "It works again", options=ONLY_NODE1)
 
 
 @pytest.mark.play

@@ -5,13 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 
 from .....module_utils.agent.commit_confirm.own_trials import OwnTrials
+from .....module_utils.agent.last_applied import MODULE_ORDER
 from .....module_utils.cluster.lenient import value_at
 from .....module_utils.expectations.layout import valid_networks
 from .....module_utils.expectations.results import as_json, from_json
@@ -72,9 +73,22 @@ def try_before(modules: NodeModules, record: HostChanges, seconds: float) -> str
                           request=plain(modules.expectation_request(sent) or {}),
                           is_only_probe=window.relies_on_trials,
                           floating_ips=[*outlook.before.get(FLOATING_IPS, ()), *held] if outlook else None)
-    sender = run_phase(modules, sender, TrialPhase.BEFORE)
+    sender = run_phase(modules, sender, TrialPhase.BEFORE, _planned_write(modules, record, sent))
     sender.save()
     return sender.error
+
+
+def _planned_write(modules: NodeModules, record: HostChanges, sent: Mapping[str, Any]) -> dict[str, Any] | None:
+    """Return the argument with which a node finds the pods whose connections change; None if it need not.
+
+    New objects of Services concern all pods alike, and to plan their rules once more would slow the daily run.
+    """
+    changing = [module.name for module in record.modules if module.plan_sha256 and module.name in sent
+                and (module.name != KUBE_PROXY or module.option_changes or module.has_same_objects)]
+    if not changing:
+        return None
+    return plain({"runs": [[name, sent[name]] for name in MODULE_ORDER if name in sent], "changing": changing,
+                  "sysctls": modules.export.sysctls()})
 
 
 def login_ports(modules: NodeModules) -> list[int]:
@@ -132,7 +146,8 @@ def _guard_of(sender: SenderTrials, phase: str, state_dir: str) -> dict[str, Any
     turn = batch.members[sender.host].turn
     if not turn.is_guarded:
         return {}
-    return {"run_id": batch.begun.run_id, "state_dir": state_dir, "has_probes": bool(turn.probes)}
+    return {"run_id": batch.begun.run_id, "state_dir": state_dir, "has_probes": bool(turn.probes),
+            "is_only_writer": sum(member.is_write_sent for member in batch.members.values()) == 1}
 
 
 def controller_for(orders: Sequence[TrialSet], is_on_node: bool) -> SenderTrials:
@@ -172,7 +187,8 @@ def _is_lost() -> bool:
     return is_certain or not all(member.is_checked for member in JournalBatch(current_entries()).members.values())
 
 
-def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str) -> SenderTrials:
+def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str,
+              write: Mapping[str, Any] | None = None) -> SenderTrials:
     """Return a sender with the results of a phase, or with the error of its node. The controller needs no modules."""
     is_first = phase == TrialPhase.BEFORE
     if modules is None or sender.kind == SenderKind.CONTROLLER:
@@ -183,7 +199,7 @@ def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str) -> 
         request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
         try:
             result = _on_node(modules, order=as_json(sender.order), phase=plain(phase), expectations=request or None,
-                              **_guard_of(sender, phase, modules.settings.state_dir))
+                              write=write, **_guard_of(sender, phase, modules.settings.state_dir))
             order = TrialSet(*from_json(plain(result["order"])))
         except AnsibleError as error:
             return sender._replace(error=plain(error.message))
