@@ -22,6 +22,7 @@ from .stored.formats import (
     FOLLOW_OPTIONS,
     FOLLOWED_OBJECTS,
     GUARD_RECORD,
+    JUMP_PLACES,
     LAST_APPLIED,
     LATER_CHANGES,
     LEFT_RULES,
@@ -60,6 +61,7 @@ LOG = "guard.log"
 _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
+                    "places.json": JUMP_PLACES,
                     "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS,
                     "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS, "left.json": LEFT_RULES,
                     "notes.json": RUN_NOTES}

@@ -27,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
     run_notes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing import confirmed_places
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import Correction
@@ -101,6 +102,7 @@ FILES = {
     "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
     "guard/trials.json": formats.OWN_TRIALS, "guard/left.json": formats.LEFT_RULES,
     "guard/notes.json": formats.RUN_NOTES,
+    "guard/places.json": formats.JUMP_PLACES,
     "result.json": formats.WRITE_RESULT, "runs/*": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN,
@@ -196,6 +198,8 @@ def current_formats(folder):
     found[formats.LEFT_RULES.name].update(keys(json.loads(Path(left.file(*left_rules.LEFT)).read_text())))
     note = run_notes.RunNote("run", 1.5, ["mark"], 2.5)
     found[formats.RUN_NOTES.name].update(keys(formats.RUN_NOTES.stamp({"runs": [note._asdict()]})))
+    confirmed_places.note_rollback(left, {"ipv4 nat POSTROUTING": ["-j OTHER"]})
+    found[formats.JUMP_PLACES.name] = {*json.loads(Path(left.file(*confirmed_places.PLACES)).read_text())}
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})

@@ -332,8 +332,8 @@ class _Session:
         self._remembered = options.remember and self._store()
         if not options.check_mode:
             self._record()
-            if self._places and result.plans and options.state == "present":
-                self._places.record(self._module.name, result.plans[0])
+            if self._places and result.plans:
+                self._places.note_run(self._state_dir, self._module.name, result.plans[0], options)
             if self._options_before is not None:
                 self._note_handover(self._options_before)
 

@@ -17,6 +17,7 @@ from typing import Any
 from ..agent.commit_confirm import guard, later_changes
 from ..agent.commit_confirm.confirm import finish_confirmation
 from ..agent.commit_confirm.timer import reload_systemd, remove_boot_unit
+from ..agent.healing.confirmed_places import adopt_places
 from ..agent.installed_agent import agent_path
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
@@ -174,6 +175,7 @@ def install(state_dir: StateDir, sent: str | None, sha256: str) -> str:
     data = _read_agent(sent)
     if hashlib.sha256(data).hexdigest() != sha256:
         raise StateError(f"the node agent {sent or 'in memory'} was damaged in transfer: its SHA-256 is not {sha256}")
+    adopt_places(state_dir)
     state_dir.create(AGENT)
     write_atomically(path, data, 0o700)
     temporary = state_dir.file(AGENT, ".new-link")

@@ -92,6 +92,8 @@ OWN_TRIALS = Format("trials of a guard", [dict])
 #: And for this one.
 LEFT_RULES = Format("left rules")
 #: And for this one.
+JUMP_PLACES = Format("places of jumps")
+#: And for this one.
 RUN_NOTES = Format("notes of runs")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)

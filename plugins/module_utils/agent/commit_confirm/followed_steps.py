@@ -28,6 +28,7 @@ from ..follow.followed import FollowedObjects, has_unsaved_objects, objects_for
 from ..follow.resources import follows_cluster
 from ..follow.sharing import FollowerState, ask_follower
 from ..followed_input import as_items
+from ..healing.confirmed_places import Places, keep_places, places_before
 from ..healing.markers import find_markers
 from ..last_applied import Configuration
 from ..modules import MODULES
@@ -46,6 +47,7 @@ class FollowedStep(NamedTuple):
     objects: Sequence[Any]
     #: The result in check mode.
     planned: RunResult
+    places: Places
     #: The run deletes its own.
     stale_flows: Sequence[FlowSelector] = ()
     needs: Collection[str] = ()
@@ -64,12 +66,12 @@ class FollowedStep(NamedTuple):
 
     def diff(self, limit: int) -> Sequence[DiffEntry]:
         """Return the changes as a diff."""
-        return _run(self.configuration, self.objects, is_check=True, diff_limit=limit).diff if self else []
+        return _run(self.configuration, self.objects, self.places, is_check=True, diff_limit=limit).diff if self else []
 
     def carry_out(self, _notes: list[str]) -> list[str]:
         """Plan again, because an earlier step may have changed a shared chain, and write."""
         if self.planned.plans:
-            _run(self.configuration, self.objects, is_check=False)
+            _run(self.configuration, self.objects, self.places, is_check=False)
         return self.names()
 
     def describe_remaining(self) -> str:
@@ -79,7 +81,7 @@ class FollowedStep(NamedTuple):
 
 def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str]) -> list[FollowedStep]:
     """Return a step for each of these modules that can be rolled back with the follower's objects."""
-    steps = []
+    steps, places = [], places_before(state_dir, snapshot, modules)
     for module in modules:
         old = snapshot.applied.get(module) or snapshot.taken_over.get(module)
         try:
@@ -90,7 +92,7 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
                 if new and follows_cluster(new):
                     old = old.with_source_of(new)
                 objects = as_items(by_kind)
-                steps.append(FollowedStep(old, objects, _run(old, objects, is_check=True)))
+                steps.append(FollowedStep(old, objects, _run(old, objects, places, is_check=True), places))
         except (NetfilterError, ValueError, KeyError):
             # The snapshot needs neither valid objects nor a configuration.
             continue
@@ -113,7 +115,7 @@ def options_after_handover(state_dir: StateDir, snapshot: Snapshot) -> Configura
             if old.params == new.params:
                 return new
         # The snapshot has the markers of the run's rules, which can be those of another mode.
-        return old._replace(markers=find_markers(_run(old, None, is_check=True)))
+        return old._replace(markers=find_markers(_run(old, None, {}, is_check=True)))
     return old
 
 
@@ -161,11 +163,13 @@ def _present_objects(state_dir: StateDir, present: Configuration) -> dict[str, l
     return objects_for(present, saved)
 
 
-def _run(configuration: Configuration, objects: Sequence[Any] | None, is_check: bool, diff_limit: int = 1) -> RunResult:
+def _run(configuration: Configuration, objects: Sequence[Any] | None, places: Places, is_check: bool,
+         diff_limit: int = 1) -> RunResult:
     module = MODULES[configuration.module]
     # The caller has decided which rules stay with kube-proxy or Felix.
     options = replace(configuration.options_for_rerun(module.options), takeover=True, check_mode=is_check,
                       diff_limit=diff_limit, verify=True)
     context = RunContext(options, module.tables, applied_backends=configuration.backends())
     context.with_traffic = False
+    keep_places(context.node, places)
     return run(context, partial(module.build, options, objects, context))

@@ -36,6 +36,7 @@ from ...stored.format import StateError
 from .. import last_applied
 from ..earlier_runs import write_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
+from ..healing.confirmed_places import Places, note_rollback, places_before
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare
 from . import clock, guard, history, later_changes, left_rules, old_settings, timer, writes
@@ -77,6 +78,8 @@ class RollbackPlan(NamedTuple):
     restored_modules: Sequence[str] = ()
     #: The modules that had rules before the run. None if that is unknown.
     rules_before: list[str] | None = None
+    #: The places of Calico's jumps that healing must keep afterwards.
+    places: Places = {}
 
     def describe(self) -> list[str]:
         """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
@@ -128,7 +131,8 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     return RollbackPlan(steps, _changed_records(snapshot, scope.changeable(recorded)),
                         _option_records(snapshot, scope.changeable()), list(kept.values()), not_restored,
                         [*warnings, *(scope.overridden() if any(steps) else ())], settings, scope.left_modules(),
-                        scope.changeable(scope.with_rules), modules_with_rules(snapshot))
+                        scope.changeable(scope.with_rules), modules_with_rules(snapshot),
+                        places_before(state_dir, snapshot, scope.changeable(scope.with_rules), armed.run_id))
 
 
 def _old_settings(state_dir: StateDir, warnings: list[str]) -> list[old_settings.OldSetting]:
@@ -185,12 +189,14 @@ def _option_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Rec
     return {module: records for module, records in snapshot.options.items() if module in modules}
 
 
-def _restore(plan: RollbackPlan, log: Log) -> list[str]:
+def _restore(state_dir: StateDir, plan: RollbackPlan, log: Log) -> list[str]:
     """Restore sysctls, rules and records. See ``carry_out``."""
     old_settings.restore(plan.settings, log)
     # The settings say whether it is wanted. The writer of the rules does the rest.
     route_localnet.settle()
     restored = [*carry_out(plan.steps, log), *_describe_settings(plan.settings)]
+    with _recording(log):
+        note_rollback(state_dir, plan.places)
     write_records(plan.records)
     for module, records in plan.options.items():
         write_option_records(module, records)
@@ -211,7 +217,7 @@ def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, loc
     """Undo the run that is armed. Raises ``NetfilterError`` if that fails. The guard stays armed then."""
     def restore() -> tuple[list[str], RollbackPlan]:
         plan = plan_rollback(state_dir, armed, lock_timeout, rebooted, takeover)
-        return _restore(plan, log), plan
+        return _restore(state_dir, plan, log), plan
 
     log(f"rolling back run {armed.run_id}: {reason}")
     restored, plan = again_after_hang(restore, log)
@@ -284,7 +290,8 @@ def _plan_ended_run(state_dir: StateDir, previous: Snapshot, scope: RollbackScop
     steps, modules = _steps(previous, scope, followed, lock_timeout), scope.changeable(scope.written)
     return RollbackPlan(steps, _changed_records(previous, modules), _option_records(previous, modules), configurations,
                         scope.left_rules(), [*warnings, *(scope.overridden() if any(steps) else ())], (),
-                        scope.left_modules(), scope.changeable(scope.with_rules), modules_with_rules(previous))
+                        scope.left_modules(), scope.changeable(scope.with_rules), modules_with_rules(previous),
+                        places_before(state_dir, previous, scope.changeable(scope.with_rules)))
 
 
 def _scope_of_previous(state_dir: StateDir, takeover: bool) -> RollbackScope:
@@ -301,7 +308,7 @@ def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_T
     plan = plan_previous(state_dir, lock_timeout, takeover)
     if not guard.is_rolling_back(state_dir):
         state_dir.write_json({"since": time.time()}, *guard.ROLLING_BACK)
-    restored = _restore(plan, log)
+    restored = _restore(state_dir, plan, log)
     for sentence in plan.not_restored:
         log(f"warning: {sentence}")
     restored += _describe_configurations(plan.configurations)
@@ -329,7 +336,7 @@ def _note_left_by_previous(state_dir: StateDir, plan: RollbackPlan) -> None:
 def roll_back_left(state_dir: StateDir, run: history.Run, log: Log, lock_timeout: int, takeover: bool) -> None:
     """Restore the rules that the rollback of a run has left. Raises ``NetfilterError``, and can then be repeated."""
     plan = plan_left(state_dir, run, lock_timeout, takeover)
-    restored = [*_restore(plan, log), *_describe_configurations(plan.configurations)]
+    restored = [*_restore(state_dir, plan, log), *_describe_configurations(plan.configurations)]
     for sentence in plan.not_restored:
         log(f"warning: {sentence}")
     with _recording(log):

@@ -39,6 +39,7 @@ from ...reconcile.run import run
 from ...reconcile.states import ModuleOptions
 from ...state_dir import StateDir
 from ..commit_confirm import guard
+from ..healing.confirmed_places import keep_places, read_places
 from ..last_applied import Configuration
 from ..modules import MODULES
 from .health_checks import Answers, answers_for
@@ -111,6 +112,8 @@ class ModuleUpdater:
         assumed = None if compare else known
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
+        if not module.has_services:
+            keep_places(context.node, read_places(self._state_dir))
         epoch = self._flow_epoch()
         if context.node is known:
             context.counts_flows_first = False

@@ -9,13 +9,25 @@ For each module, ``above`` has the result of :func:`digests_above`, and ``rules`
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ...reconcile.iptables.markers import HAS_RULE
 from ...runtime_files import read_runtime_file, write_runtime_file
 
 JUDGED_PLACES = "jump-places"
+
+
+def jump_markers(markers: Mapping[str, Any]) -> Iterator[tuple[str, str, str, str]]:
+    """Yield family, backend, table and chain of each jump to Calico's chains."""
+    for family, backend, table, chain, kind, rule in markers.get("rules", ()):
+        if kind == HAS_RULE and rule.endswith(f"-j cali-{chain}"):
+            yield family, backend, table, chain
+
+
+def rules_above(rules: Sequence[str], chain: str) -> Sequence[str] | None:
+    """Return the rules of a built-in chain above its jump to Calico's chain; None if it has no such jump."""
+    return next((rules[:index] for index, rule in enumerate(rules) if rule.endswith(f"-j cali-{chain}")), None)
 
 
 def digests_above(markers: Mapping[str, Any],
@@ -25,13 +37,10 @@ def digests_above(markers: Mapping[str, Any],
     ``rules_of`` gets family, backend, table and chain.
     """
     digests = {}
-    for family, backend, table, chain, kind, rule in markers.get("rules", ()):
-        jump = f"-j cali-{chain}"
-        if kind == HAS_RULE and rule.endswith(jump):
-            rules = rules_of(family, backend, table, chain) or ()
-            above = rules[:next((index for index, text in enumerate(rules) if text.endswith(jump)), 0)]
-            digest = hashlib.sha256("\n".join(above).encode("utf-8", "surrogateescape")).hexdigest()
-            digests[f"{family} {backend} {table} {chain}"] = digest if above else ""
+    for family, backend, table, chain in jump_markers(markers):
+        above = rules_above(rules_of(family, backend, table, chain) or (), chain) or ()
+        digest = hashlib.sha256("\n".join(above).encode("utf-8", "surrogateescape")).hexdigest()
+        digests[f"{family} {backend} {table} {chain}"] = digest if above else ""
     return digests
 
 

@@ -12,7 +12,10 @@ from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.model import Tables
 from ...reconcile.dataplane import DataplanePlan
 from ...reconcile.iptables.plan import IptablesPlan
+from ...reconcile.states import RunOptions
 from ...runtime_files import read_runtime_file, write_runtime_file
+from ...state_dir import StateDir, WriteError
+from .confirmed_places import confirm_places
 from .judged_places import JUDGED_PLACES, digests_above
 from .schedule import fingerprint
 
@@ -23,6 +26,18 @@ class PlaceRecorder:
     def __init__(self) -> None:
         self._rules = fingerprint()
         self._generation, self._own_transactions = current_generation() or 0, Iptables.transactions
+
+    def note_run(self, state_dir: StateDir, module: str, plan: DataplanePlan, options: RunOptions) -> None:
+        """Record the places that a task of a module leaves, also as confirmed. Raises ``StateError``."""
+        if options.state == "present":
+            self.record(module, plan)
+        try:
+            if isinstance(plan, IptablesPlan):
+                confirm_places(state_dir, plan, options.guard)
+        except WriteError:
+            # A run without changes needs no space on the disk.
+            if plan:
+                raise
 
     def record(self, module: str, plan: DataplanePlan, is_written: bool = True) -> None:
         """Note that the jumps are in a good place. ``is_written``: False if the plan was not carried out."""

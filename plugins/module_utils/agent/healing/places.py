@@ -15,11 +15,13 @@ from collections.abc import Callable, Sequence
 from functools import cache, partial
 
 from ...netfilter.kernel.programs import FELIX_PROGRAMS, running_programs
+from ...reconcile.iptables.markers import place_key
 from ...reconcile.owner import owner_of
 from ...runtime_files import read_runtime_file, write_runtime_file
 from ...state_dir import StateDir
 from ..last_applied import Configuration
-from .judged_places import JUDGED_PLACES, digests_above
+from .confirmed_places import Places, read_places
+from .judged_places import JUDGED_PLACES, digests_above, jump_markers
 from .markers import MarkerCheck
 from .schedule import end_of_pause, fingerprint
 
@@ -33,7 +35,7 @@ def misplaced_modules(state_dir: StateDir, configurations: Sequence[Configuratio
     ``watches_chains``: False for a caller that compares all rules after other changes itself.
     """
     started, pause_ends = time.monotonic(), read_runtime_file(_PAUSE).get("pause_ends")
-    suspects = _suspects(configurations, check, watches_chains and started >= (pause_ends or 0))
+    suspects = _suspects(configurations, check, read_places(state_dir), watches_chains and started >= (pause_ends or 0))
     find_felix = cache(partial(running_programs, FELIX_PROGRAMS))
     suspects = [suspect for suspect in suspects
                 if not owner_of(find_felix, bool((suspect.params or {}).get("takeover"))).is_program]
@@ -46,14 +48,18 @@ def misplaced_modules(state_dir: StateDir, configurations: Sequence[Configuratio
     return misplaced
 
 
-def _suspects(configurations: Sequence[Configuration], check: MarkerCheck, watches_chains: bool) -> list[Configuration]:
-    """Return the configurations that have rules above a jump which no plan has judged."""
+def _suspects(configurations: Sequence[Configuration], check: MarkerCheck, confirmed: Places,
+              watches_chains: bool) -> list[Configuration]:
+    """Return the configurations that have or had rules above a jump, in a state that no plan has judged."""
     modules, suspects = read_runtime_file(JUDGED_PLACES).get("modules", {}), []
     for configuration in configurations:
         above = digests_above(configuration.markers or {}, check.rules_of)
         judged = modules.get(configuration.module, {"above": {}, "rules": None})
         has_other_rules = any(digest and digest != judged["above"].get(place) for place, digest in above.items())
-        if has_other_rules or (watches_chains and any(above.values()) and _has_changed(judged["rules"])):
+        had_rules = any(place_key(family, table, chain) in confirmed
+                        for family, _backend, table, chain in jump_markers(configuration.markers or {}))
+        may_matter = had_rules or any(above.values())
+        if has_other_rules or (watches_chains and may_matter and _has_changed(judged["rules"])):
             suspects.append(configuration)
     return suspects
 

@@ -28,6 +28,7 @@ from ..follow.followed import FollowedObjects, objects_for
 from ..followed_input import as_items
 from ..last_applied import Configuration
 from ..modules import MODULES
+from .confirmed_places import keep_places, read_places
 from .markers import UNFINISHED_RESTORE, find_markers
 from .place_recorder import PlaceRecorder
 
@@ -59,6 +60,7 @@ def prepare_run(state_dir: StateDir, configuration: Configuration,
     module, objects = MODULES[configuration.module], objects_for(configuration, followed)
     params = configuration.options_for_rerun(module.options)
     context = RunContext(params, module.tables, applied_backends=configuration.backends())
+    keep_places(context.node, read_places(state_dir))
     context.read_ahead()
     return context, partial(module.build, params, as_items(objects) if objects else None, context)
 

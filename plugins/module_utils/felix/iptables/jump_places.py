@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
 from ...netfilter.kernel.programs import OtherProgram
@@ -15,9 +15,12 @@ from ...netfilter.plan.tables import EMPTY_TABLE
 from ...netfilter.rules.text import target_of
 from ...node_state.state import NodeState
 from ...reconcile.iptables.change import PlannedChange
+from ...reconcile.iptables.markers import CONFIRMED_PLACES, place_key
 from ...trace.evaluate.rule_set import RuleSet
 from .. import names
+from ..effects.records import MISPLACED
 from ..options import OVERRULE, CalicoOptions
+from .confirmed_jumps import confirmed_jump, confirmed_rules_from, index_of
 
 if TYPE_CHECKING:
     from ..effects.places import JumpPlaces
@@ -46,22 +49,30 @@ def with_placed_jumps(options: CalicoOptions, node: NodeState, other_programs: C
         if not shared.rules or jump.position == APPEND or options.bpf:
             return shared
         parent = change.state.current.dump.tables.get(table, EMPTY_TABLE).chains.get(jump.parent, [])
-        choice = _choice(parent, shared, options)
-        if choice is None or (other_programs() and not options.takeover):
+        foreign, current, lowest = _choice(parent, shared, options)
+        confirmed = node.facts.get(CONFIRMED_PLACES, {}).get(place_key(desired.family, table, jump.parent), ())
+        default = index_of(jump, foreign)
+        is_fixed = lowest == default and current in (None, default)
+        if is_fixed and not confirmed_rules_from(lowest, foreign, confirmed):
+            return shared
+        if other_programs() and not options.takeover:
             return shared
         # A rule of another kind, such as one that Felix has left, has an effect that no trace covers.
         if any(target_of(rule) not in _CHAINS_OF_ENTRIES for rule in change.tables_after[table].chains[shared.name]):
             return shared
-        return shared._replace(jumps=(places_in(table).place(shared, *choice),))
+        chosen = confirmed_jump(jump, partial(places_in(table).place, shared), confirmed, foreign, current, lowest)
+        if current is not None and confirmed_rules_from(current, foreign[:index_of(chosen, foreign)], confirmed):
+            node.facts.setdefault(MISPLACED, []).append(
+                f"{desired.family}: no run has confirmed that {shared.name} overrules a rule in chain {jump.parent}")
+        return shared._replace(jumps=(chosen,))
 
     tables = {name: table._replace(shared_chains=tuple(placed(name, shared) for shared in table.shared_chains))
               for name, table in desired.tables.items()}
     return desired if tables == desired.tables else desired._replace(tables=tables)
 
 
-def _choice(parent: Sequence[str], shared: SharedChain,
-            options: CalicoOptions) -> tuple[list[str], int | None, int] | None:
-    """Return the arguments of ``JumpPlaces.place``; None if Felix's place is the only candidate."""
+def _choice(parent: Sequence[str], shared: SharedChain, options: CalicoOptions) -> tuple[list[str], int | None, int]:
+    """Return the arguments of ``JumpPlaces.place``."""
     foreign = [rule for rule in parent if target_of(rule) != shared.name]
     current = next((index for index, rule in enumerate(parent) if target_of(rule) == shared.name), None)
     default = lowest = 0
@@ -71,7 +82,7 @@ def _choice(parent: Sequence[str], shared: SharedChain,
         current = None
     if not options.inserts:
         lowest = default
-    return None if lowest == default and current in (None, default) else (foreign, current, lowest)
+    return foreign, current, lowest
 
 
 def _first_allowed_place(foreign: Sequence[str]) -> int:

@@ -13,6 +13,13 @@ _KUBE_PROXY_CHAINS = ("KUBE-SERVICES", "KUBE-POSTROUTING", "KUBE-PROXY-CANARY")
 
 #: Kinds of markers: a chain exists, a chain has any rule, a chain has one particular rule.
 EXISTS, HAS_RULES, HAS_RULE = "exists", "has rules", "has rule"
+#: A fact of a node state in the node agent: the foreign rules above each jump to Calico's chains, by ``place_key``.
+CONFIRMED_PLACES = "confirmed places"
+
+
+def place_key(family: str, table: str, chain: str) -> str:
+    """Return the name of a built-in chain in either backend."""
+    return f"{family} {table} {chain}"
 
 
 def markers_of(table: DesiredTable) -> list[list[str]]:

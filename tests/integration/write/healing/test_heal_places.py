@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 from contextlib import ExitStack
 
 import pytest
@@ -20,6 +21,7 @@ from support.networks.followed_site import EXPORT
 
 OWN = ADDRESSES["ipv4"]
 BLOCKED, TO_SERVER = Request(FIRST_POD, OWN.unused["10.96.0.0/12"]), Request(FIRST_POD, OWN.outside)
+MASQUERADING = {"pools": [{"cidr": OWN.pool, "masquerade": True}], "nat_outgoing_address": OWN.nat}
 BACKENDS = ["nft", pytest.param("legacy", marks=pytest.mark.slow)]
 
 
@@ -32,8 +34,7 @@ def start(tmp_path):
             site.cni.start()
             site.add_pod(FIRST_POD, FIRST_NUMBER)
             agent = Agent(site.node, tmp_path)
-            masquerading = {"pools": [{"cidr": OWN.pool, "masquerade": True}], "nat_outgoing_address": OWN.nat}
-            for module, entries in ((calico_masq, masquerading), (service_loop_block, {"cidrs": ["10.96.0.0/12"]})):
+            for module, entries in ((calico_masq, MASQUERADING), (service_loop_block, {"cidrs": ["10.96.0.0/12"]})):
                 result = site.node.module(module=module, backend=backend, **entries, **agent.options)
                 assert not result.get("failed"), result["msg"]
             wait_until(lambda: source_of(site, TO_SERVER) == OWN.nat, "the server sees the NAT address", 30)
@@ -75,8 +76,7 @@ def test_a_jump_returns_above_a_chain_that_accepts_a_blocked_range(start, tmp_pa
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 def test_a_jump_returns_above_the_masquerading_of_the_cni(start, backend):
     site, agent = start("flannel", backend)
-    # The first rule masquerades for host ports, and the second one is the jump.
-    site.node.load("ipv4", "*nat\n-D POSTROUTING -j FLANNEL-POSTRTG\n-I POSTROUTING 2 -j FLANNEL-POSTRTG\nCOMMIT\n")
+    put_flannel_above_the_jump(site)
     assert source_of(site, TO_SERVER) == OWN.node
     assert "calico_masq: misplaced: " in agent.ok("heal")
     assert source_of(site, TO_SERVER) == OWN.nat
@@ -139,3 +139,75 @@ def test_the_follower_restores_the_place(start, backend):
                 program.wait(lambda last=last: updated() != last, 30)
             site.cni.start()
             program.wait(lambda: not source_of(site, BLOCKED), 30)
+
+
+def put_flannel_above_the_jump(site):
+    # The first rule masquerades for host ports.
+    site.node.load("ipv4", "*nat\n-D POSTROUTING -j FLANNEL-POSTRTG\n-I POSTROUTING 2 -j FLANNEL-POSTRTG\nCOMMIT\n")
+
+
+def delete_jump(site, table, chain):
+    [jump] = [line for line in site.node.iptables("-t", table, "-S", chain).splitlines() if f"-j cali-{chain}" in line]
+    site.node.load("ipv4", f"*{table}\n{jump.replace('-A', '-D', 1)}\nCOMMIT\n")
+
+
+def write_and_roll_back(site, agent, module, entries, has_its_effect):
+    agent.armed()
+    assert site.node.module(module=module, backend="nft", guard="run-1", **entries, **agent.options)["changed"]
+    assert has_its_effect()
+    assert agent.guard("rolled_back", "run-1")["changed"]
+    agent.wait_until_disarmed()
+
+
+def test_no_command_of_the_agent_repeats_a_move_that_a_rollback_has_taken_back(start):
+    site, agent = start("flannel", "nft")
+    put_flannel_above_the_jump(site)
+    write_and_roll_back(site, agent, calico_masq, MASQUERADING, lambda: source_of(site, TO_SERVER) == OWN.nat)
+    before = rules(site.node, "nat")
+    assert agent.ok("heal") == ""
+    for command in ("heal", "restore"):
+        delete_jump(site, "nat", "POSTROUTING")
+        agent.ok(command)
+        assert rules(site.node, "nat") == before
+    # After a boot, the CNI appends its rule below the jump.
+    site.node.load("ipv4", "*nat\n-D POSTROUTING -j FLANNEL-POSTRTG\n-A POSTROUTING -j FLANNEL-POSTRTG\nCOMMIT\n")
+    wait_until(lambda: "calico_masq: misplaced: " in agent.ok("heal"), "the pause of healing has ended", 60)
+    assert source_of(site, TO_SERVER) == OWN.node
+    # A run that stays confirms the move.
+    assert site.node.module(module=calico_masq, backend="nft", **MASQUERADING, **agent.options)["changed"]
+    put_flannel_above_the_jump(site)
+    agent.ok("heal")
+    assert source_of(site, TO_SERVER) == OWN.nat
+
+
+@pytest.mark.slow
+def test_a_jump_that_a_rollback_has_put_below_the_cni_does_not_return_to_the_top(start):
+    site, agent = start("kube-router", "nft")
+    site.cni.start()
+    write_and_roll_back(site, agent, service_loop_block, {"cidrs": ["10.96.0.0/12"]},
+                        lambda: not source_of(site, BLOCKED))
+    assert agent.ok("heal") == ""
+    delete_jump(site, "filter", "FORWARD")
+    assert "service_loop_block: restored" in agent.ok("heal")
+    assert source_of(site, BLOCKED)
+    with followed_cluster(agent, EXPORT, sync_period=1), follower(agent) as program:
+        program.wait(lambda: (agent.status()["follow"] or {}).get("updated"), 30)
+    assert source_of(site, BLOCKED)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("was_overruled", "source"), [(True, OWN.node), (False, OWN.nat)])
+def test_a_new_agent_keeps_the_place_that_an_earlier_release_has_written(start, was_overruled, source):
+    site, agent = start("flannel", "nft")
+    if was_overruled:
+        put_flannel_above_the_jump(site)
+    (agent.folder / "guard/places.json").unlink(missing_ok=True)
+    for path in (agent.folder / "applied").iterdir():
+        path.write_text(json.dumps({**json.loads(path.read_text()), "version": 9}))
+    assert agent.install()["changed"]
+    put_flannel_above_the_jump(site)
+    agent.ok("heal")
+    assert source_of(site, TO_SERVER) == source
+    delete_jump(site, "nat", "POSTROUTING")
+    assert "calico_masq: restored" in agent.ok("heal")
+    assert source_of(site, TO_SERVER) == source
