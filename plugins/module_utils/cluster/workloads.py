@@ -27,6 +27,8 @@ class ContainerPort(NamedTuple):
     #: 0 and empty if the port is not published on the node.
     host_port: int = 0
     host_ip: str = ""
+    #: The kubelet publishes no host port of a sidecar.
+    is_of_sidecar: bool = False
 
 
 class Pod(NamedTuple):

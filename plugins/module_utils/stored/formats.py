@@ -130,7 +130,8 @@ PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda
                        _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict, dict], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
-AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")
+#: Version 5 adds topics, such as the age of kube-proxy's rules.
+AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict, dict], key="verify_format")
 COMMAND_LOG = Format("log of commands")
 #: These three are only read. The log takes their content, and replaces them.
 LAST_RUN = Format("last run")
@@ -153,7 +154,8 @@ WRITE_RESULT = Format("result of a write", [
 #: Version 4 adds parts and fields as version 2 does, such as WireGuard peers and BGP sessions.
 #: Version 5 adds the options of the last run to the facts about earlier runs.
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
-COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict])
+#: Version 7 adds ``is_of_sidecar`` to the ports of pods. Where it is missing, a port is of an ordinary container.
+COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict, dict])
 #: The statistic ``nodenet_review_plan``. The plan in it has its own version.
 #: Version 2 adds ``versions`` and ``snapshot.objects_sha256`` to that plan, and leaves out its verdict.
 PLAN_VALUE = Format("plan as a value", [dict])

@@ -8,7 +8,7 @@ A connection is traced, so it does not matter which program has written the rule
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from ...cluster.workloads import ContainerPort, Pod
 from ...finding import BROKEN, Code, Finding
@@ -29,6 +29,7 @@ HOST_PORT_MISSING = Code(
     "host-port-missing", BROKEN, "no rule leads a host port to its running pod, as after a flush",
     "Delete the pod, so that it is created again with its rules. If it still has none, add the plugin portmap to the "
     "configuration of the CNI")
+SIDECAR_FIX = "Declare the host port on an ordinary container of the pod. The kubelet publishes none of a sidecar"
 _ALL_ADDRESSES = ("0.0.0.0", "::")
 
 
@@ -56,9 +57,22 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
         elif translates is None or has_pod is None:
             doubt = "the node does not show their rules or their pods"
         else:
-            yield HOST_PORT_MISSING.finding("no rule leads these host ports to their pods", subject)
+            yield _missing(pod, port, subject)
             continue
         yield NOT_DIAGNOSED.finding(f"host ports are not checked, because {doubt}", subject)
+
+
+def is_only_of_sidecar(pod: Pod, protocol: str, host_port: int) -> bool:
+    """Return whether a sidecar declares a host port, and no ordinary container does."""
+    return {port.is_of_sidecar for port in pod.ports
+            if (port.protocol, port.host_port) == (protocol, host_port)} == {True}
+
+
+def _missing(pod: Pod, port: ContainerPort, subject: Sequence[str]) -> Finding:
+    if is_only_of_sidecar(pod, port.protocol, port.host_port):
+        finding = HOST_PORT_MISSING.finding("no rule leads these host ports of sidecars to their pods", subject)
+        return finding._replace(fix=SIDECAR_FIX)
+    return HOST_PORT_MISSING.finding("no rule leads these host ports to their pods", subject)
 
 
 def _has_pod(view: NodeView, pod: Pod, address: str) -> bool | None:

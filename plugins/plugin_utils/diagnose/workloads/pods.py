@@ -36,9 +36,10 @@ def parse_pod(item: Mapping[str, Any], read_at: float) -> Pod | None:
                   *(time_of(pod, _state(pod, state, "running"), "startedAt") for state in states))
     is_ready, is_terminating = ready.get("status") == "True", bool(meta.get("deletionTimestamp"))
     node = pod.text(spec, "nodeName", "spec.nodeName")
+    ordinary = len(pod.mappings(spec, "containers", "spec.containers"))
     return Pod(
         pod.namespace, pod.name, node, _addresses(pod, status), labels_of(pod, pod.labels, "metadata.labels"),
-        [port for container in containers for port in _ports(pod, container)],
+        [port for index, container in enumerate(containers) for port in _ports(pod, container, index >= ordinary)],
         is_host_network, phase, is_ready,
         "" if is_ready else one_line(_unready_reason(pod, node, conditions, containers, states)), is_terminating,
         created, changed,
@@ -62,13 +63,13 @@ def labels_of(reader: KubernetesObject, labels: Mapping[str, Any], field: str) -
 
 
 def _containers(pod: KubernetesObject, spec: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yield the containers that keep running. A sidecar is an init container that is restarted."""
+    """Yield the containers that keep running, sidecars last. A sidecar is an init container that is restarted."""
     yield from pod.mappings(spec, "containers", "spec.containers")
     yield from (container for container in pod.mappings(spec, "initContainers", "spec.initContainers")
                 if container.get("restartPolicy") == "Always")
 
 
-def _ports(pod: KubernetesObject, container: Mapping[str, Any]) -> Iterator[ContainerPort]:
+def _ports(pod: KubernetesObject, container: Mapping[str, Any], is_sidecar: bool) -> Iterator[ContainerPort]:
     field = "spec.containers[].ports"
     for port in pod.mappings(container, "ports", field):
         yield ContainerPort(
@@ -76,7 +77,7 @@ def _ports(pod: KubernetesObject, container: Mapping[str, Any]) -> Iterator[Cont
             pod.number(port, "containerPort", f"{field}[].containerPort", 1, 65535),
             pod.choice(port, "protocol", f"{field}[].protocol", ("TCP", "UDP", "SCTP")).lower(),
             pod.number(port, "hostPort", f"{field}[].hostPort", 1, 65535),
-            pod.text(port, "hostIP", f"{field}[].hostIP"))
+            pod.text(port, "hostIP", f"{field}[].hostIP"), is_sidecar)
 
 
 def _addresses(pod: KubernetesObject, status: Mapping[str, Any]) -> list[str]:

@@ -283,6 +283,17 @@ def test_a_host_port_that_has_lost_its_rules(build, form, flush):
     edge.assert_audit("host-port-missing")
 
 
+def test_the_host_port_of_a_sidecar_must_move_to_another_container(build):
+    edge = build()
+    web = pod("web", "10.244.1.10", (81, "TCP"))
+    web["spec"].update(initContainers=[{**web["spec"]["containers"][0], "name": "proxy", "restartPolicy": "Always"}],
+                       containers=[{"name": "main"}])
+    edge.items.append(web)
+    edge.assert_audit("host-port-missing", "host ports of sidecars")
+    answer = edge.assert_answer(GATEWAY, "192.0.2.11:81", "no")
+    assert "on an ordinary container" in answer.paths[0].problem.cause.fix
+
+
 def test_host_ports_that_need_no_rules_are_no_alarm(build):
     edge = build()
     in_host, starting, ending = (pod(name, "10.244.1.10", (81, "TCP")) for name in ("host", "starting", "ending"))
