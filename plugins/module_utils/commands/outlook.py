@@ -21,6 +21,7 @@ from ..netfilter.nftables.model import NftTable
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
+from ..reconcile.dataplane import RunPlan
 from ..reconcile.outlook_fields import OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
 from ..reconcile.traffic import ALL_DESTINATIONS, RELEASED, with_surroundings
@@ -54,15 +55,12 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     """
     source = [validated_run(expectations["module"], expectations["options"])] if expectations else []
     whole = begin_whole_run([*runs, *source])
-    planned = plan_in_order(whole, runs, edits or {definition.name for definition, _params in runs})
-    runs = [run for run in runs if not edits or run[0].name in edits]
+    changing = [run for run in runs if not edits or run[0].name in edits]
+    planned = plan_in_order(whole, runs, [definition.name for definition, _params in changing])
     is_joint = compares_all or len(planned) > 1
-    # The causes must be those of the rows in the module's own result.
-    own = list(planned[0].rules_changes()) if edits and planned and not is_joint else []
-    changes = [with_surroundings(change, whole.node) for change in (whole.changes if is_joint else own)]
     result = outlook_of(whole, whole.node, None)
-    if changes:
-        _add_effects(result, whole, changes, runs, compares_all, is_joint, edits, None if is_joint else own_rows)
+    if changes := _compared_changes(whole, planned, is_joint, bool(edits)):
+        _add_effects(result, whole, changes, changing, compares_all, is_joint, edits, None if is_joint else own_rows)
     entries: dict[str, Any] = {}
     if effects is not None:
         entries = {EFFECTS: node_effects(whole.node, whole.changes, effects["sysctls"]).to_text(),
@@ -70,6 +68,13 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     if expectations:
         entries.update(_expected(whole, expectations, source[0], list(result["after"].get(POOLS, ())), bool(runs)))
     return {**result, **entries}
+
+
+def _compared_changes(whole: WholeRun, planned: Sequence[RunPlan], is_joint: bool,
+                      needs_causes: bool) -> list[RulesChange]:
+    # The causes of a single module must be those of the rows in its own result.
+    own = (change for plan in planned if needs_causes for change in plan.rules_changes())
+    return [with_surroundings(change, whole.node) for change in (whole.changes if is_joint else own)]
 
 
 def _expected(whole: WholeRun, expectations: Mapping[str, Any], source: ModuleRun, pools: list[str],

@@ -171,7 +171,7 @@ class _StepsRun:
         self._complete(outlook)
         note_writer_change(steps, self.results, self._open_results)
         if len(edits) == 1:
-            return self._outlook_of_one(*edits, modules, request)
+            return self._outlook_of_one(next(iter(edits)), modules, request)
         return outlook
 
     def effect_warnings(self, steps: Sequence[_Step], sysctls: Sequence[str]) -> list[str]:

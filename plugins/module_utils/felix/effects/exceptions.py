@@ -123,14 +123,7 @@ class ExceptionSearch:
         """Return the exceptions for the node's pods that ``foreign[start:end]`` lead to, in their order."""
         if start >= end or not self._destinations:
             return []
-        rules = self._rules_with(foreign[start:end])
-        unmarked: dict[Step, list[_End]] = defaultdict(list)
-        for way in self._other_sources(rules, has_any_mark=False):
-            unmarked[way.step].append(way)
-        ways = [way for ways in unmarked.values() if not self._is_general(ways) for way in ways]
-        # Open vSwitch and eBPF programs set marks that no trace sees.
-        ways += [way for way in self._other_sources(rules, has_any_mark=True)
-                 if way.step not in unmarked and target_of(way.step.rule) == "SNAT"]
+        ways = self._exceptions_in(self._rules_with(foreign[start:end]))
         if ways and start:
             # An earlier rule may take the same packets.
             reached = {(way.place - start, way.step.rule)
@@ -138,6 +131,15 @@ class ExceptionSearch:
             ways = [way for way in ways if (way.place, way.step.rule) in reached]
         return [ExceptionRule(start + way.place, way.step, way.packets.source)
                 for way in sorted(ways, key=lambda way: (way.place, way.step.position))]
+
+    def _exceptions_in(self, rules: RuleSet) -> list[_End]:
+        unmarked: dict[Step, list[_End]] = defaultdict(list)
+        for way in self._other_sources(rules, has_any_mark=False):
+            unmarked[way.step].append(way)
+        # Open vSwitch and eBPF programs set marks that no trace sees.
+        marked = [way for way in self._other_sources(rules, has_any_mark=True)
+                  if way.step not in unmarked and target_of(way.step.rule) == "SNAT"]
+        return [way for ways in unmarked.values() if not self._is_general(ways) for way in ways] + marked
 
     def _rules_with(self, parent: Sequence[str]) -> RuleSet:
         rules = self._traced.rules.after
