@@ -1,6 +1,7 @@
 ---
 # Checks whether all nodes have the rules and sets that kube-proxy and Calico would write for the cluster, and whether
-# other rules, routes or sysctls break services. Changes nothing on the nodes. See docs/audit.md.
+# other rules, routes or sysctls break services or an entry of node_expect. Changes nothing on the nodes.
+# See docs/audit.md.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.verify
 #
@@ -34,6 +35,7 @@
           metal.nodenet.node_audit:
             snapshot: "{{ fleet_snapshot }}"
             saves: "{{ query('nodenet_variable', 'nodenet_saves')[0] or omit }}"
+            connect: "{{ nodenet_connect is defined and query('nodenet_variable', 'nodenet_connect')[0] }}"
             tolerance: "{{ query('nodenet_variable', 'nodenet_recheck_delay')[0] }}"
       rescue:
         - name: Save the error

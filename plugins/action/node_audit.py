@@ -62,6 +62,7 @@ from ..plugin_utils.common.variables.unknown_variables import warn_about_unknown
 from ..plugin_utils.diagnose.audit.busy import audit_once, audit_with_changes
 from ..plugin_utils.diagnose.audit.collect import keep_node
 from ..plugin_utils.diagnose.audit.collected import Collected, read_collected, services_digest
+from ..plugin_utils.diagnose.audit.expectations import add_trials, expectation_order
 from ..plugin_utils.diagnose.audit.labels import audit_with_labels
 from ..plugin_utils.diagnose.audit.recent import read_recent
 from ..plugin_utils.diagnose.audit.scope import AuditScope
@@ -138,6 +139,8 @@ class ActionModule(ActionBase):
             exported_at = self._export_time(options[KUBE_PROXY]["cluster"], arguments["snapshot"])
             request = request._replace(exported_at=exported_at)
         if request.modules:
+            export = next(filter(None, sources.values()), None)
+            request = request._replace(expectations=expectation_order(self, self._variables, request.modules, export))
             results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
         if folder and KUBE_PROXY in results:
             _note_other_node(results[KUBE_PROXY], request, folder)
@@ -177,6 +180,9 @@ class ActionModule(ActionBase):
             results, request = audit_once(request, self._ask)
         if arguments["collect"]:
             _keep(host, request, arguments["snapshot"].get("path", ""))
+        if arguments["connect"] and not any(params["saves"] for params in request.modules.values()):
+            for result in results.values():
+                add_trials(result.get(SUMMARY, {}), request, self._ask)
         return results
 
     def _options(self, arguments: dict[str, Any], given: dict[str, Any], host: str) -> dict[str, dict[str, Any]]:
@@ -267,6 +273,6 @@ def _audit_saved(request: AuditRequest) -> dict[str, Any]:
     for file in filter(None, (one.collected for one in saved.values())):
         # It has everything, so the modules treat it like the node.
         modules = {name: {**params, "saves": None} for name, params in request.modules.items()}
-        audits = read_collected(file).audit(request._replace(modules=modules).comparisons())
+        audits = read_collected(file).audit(request._replace(modules=modules).comparisons(), request.expectations)
         return {audited.module: audited.to_json() for audited in audits}
     return audit_node(request, lambda path: saved_state(saved[path]))["modules"]

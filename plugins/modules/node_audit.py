@@ -15,6 +15,8 @@ author:
 description:
   - Compares a node with the rules that kube-proxy and Calico's Felix would write, and returns findings. It also checks
     whether other rules, routes or sysctls break services.
+  - It traces the node's part in the variable C(node_expect). Only a report of all hosts judges these traces, such as
+    that of C(metal.nodenet.verify).
   - On a cluster that changes, it reads a node again before it reports a difference.
   - It changes nothing and leaves no file on the node. The task does not fail if the node differs; see RV(verdict).
   - The playbook C(metal.nodenet.verify) runs it on all nodes.
@@ -44,6 +46,11 @@ options:
   collect:
     description:
       - Keep the state of the node on the controller, for the archive of the playbook C(metal.nodenet.collect).
+    type: bool
+    default: false
+  connect:
+    description:
+      - Also open the connections of the variable C(node_expect). It has no effect with O(saves).
     type: bool
     default: false
   tolerance:
@@ -120,6 +127,7 @@ def main() -> None:
         "modules": {"type": "dict"},
         "saves": {"type": "path"},
         "collect": {"type": "bool", "default": False},
+        "connect": {"type": "bool", "default": False},
         "tolerance": {"type": "int", "default": 10},
         # It is too large for the node's log.
         "request": {"type": "str", "no_log": True},

@@ -40,6 +40,11 @@ CHANGES_UNKNOWN = Code("changes-unknown", WARNING,
                        "the API server failed during the audit, so differences may be changes of the cluster",
                        "Check the connection to the API server, and run the audit again", whole_node=True)
 _RESTART = "Restart {} on the node, so that it writes its rules"
+_WRITE_AGAIN = ("Review and write again, with a new export: run the role node, or metal.nodenet.plan and "
+                "metal.nodenet.apply")
+_REVIEW_FIRST = ("The desired rules would cut connections, and a review refuses that if an edit is the cause. Correct "
+                 "the variables if one is wrong, and review with a new export: run the role node with --check, or "
+                 "metal.nodenet.plan")
 _START_PROXY = "Start kube-proxy on the node, so that it writes its rules, and read in its log why it has ended"
 
 
@@ -67,6 +72,8 @@ class ModuleAudit(NamedTuple):
     fix_of_drift: str = ""
     #: The findings about the effects of Calico's entries. No change of a Service explains them.
     of_entries: Sequence[Finding] = ()
+    #: The services of expectations that the node has in another state than the objects.
+    suspects: Collection[str] = ()
 
     @property
     def findings(self) -> list[Finding]:
@@ -85,7 +92,8 @@ class ModuleAudit(NamedTuple):
     @property
     def alarms(self) -> set[str]:
         """The services about which the diagnosis has more than a note. A change of theirs could be the reason."""
-        return services_in(name for finding in self.diagnosis if finding.severity != NOTE for name in finding.subject)
+        names = (name for finding in self.diagnosis if finding.severity != NOTE for name in finding.subject)
+        return {*services_in(names), *self.suspects}
 
     def without_differences(self) -> ModuleAudit:
         """Return the audit as it is if later changes explain :attr:`unmatched`."""
@@ -179,8 +187,10 @@ def _with_writer(audited: ModuleAudit, node: NodeState) -> ModuleAudit:
     if programs := running_owners(node, is_proxy):
         return audited._replace(fix_of_drift=_RESTART.format(programs[0].name))
     if earlier_runs_on(audited.module, node).params:
-        return audited._replace(fix_of_drift="Review and write again, with a new export: run the role node, or "
-                                             "metal.nodenet.plan and metal.nodenet.apply")
+        # Services lose connections with each change of the cluster, and no review refuses that.
+        traffic, differences = audited.result.traffic, audited.result.differences or Differences()
+        has_losses = traffic and traffic.get("losses") and (not is_proxy or differences.cause)
+        return audited._replace(fix_of_drift=_REVIEW_FIRST if has_losses else _WRITE_AGAIN)
     return audited
 
 

@@ -91,7 +91,8 @@ class Comparison(NamedTuple):
             result = RunResult(not_compared=error.lack)
         except (NetfilterError, ValueError) as error:
             result = RunResult(error=str(error))
-        return Compared(result._replace(warnings=context.warnings if context else (), plans=()), services)
+        return Compared(result._replace(warnings=context.warnings if context else (),
+                                        plans=result.plans if result.changed else ()), services)
 
     @property
     def compares_services(self) -> bool:

@@ -17,6 +17,7 @@ from ..agent.modules import MODULES
 from ..audit.audit import ModuleAudit, Read, audit
 from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
+from ..audit.expected.records import TRIED, ExpectationOrder
 from ..audit.old_export import on_own_clock
 from ..cluster.file import parse_items
 from ..cluster.input import with_inline_services
@@ -84,6 +85,8 @@ class AuditRequest(NamedTuple):
     #: if they are from the API, or if that is unknown.
     exported_at: float = 0
     sent_at: float = 0
+    #: None if no host of the play has ``node_expect``.
+    expectations: ExpectationOrder | None = None
 
     def comparisons(self) -> list[Comparison]:
         """Return what to compare. Raises ``ClusterFileError``."""
@@ -142,8 +145,8 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
             nodes = [open_saved(path) if open_saved else SavedState(path, skips_bad_files=True)]
         for node in nodes if request.workloads else ():
             node.facts.setdefault(WORKLOADS.key, request.workloads)
-        audits += audit(comparisons, list(map(Read, nodes, request.starts)), changes,
-                        expects_changes=not request.states)
+        audits += audit_with_expectations(comparisons, list(map(Read, nodes, request.starts)), changes,
+                                          request.expectations, expects_changes=not request.states)
     differing = [audited for audited in audits if audited.result.changed]
     unmatched = differing[0].unmatched if len(differing) == 1 else None
     notes = _own_rollbacks(request)
@@ -169,6 +172,9 @@ def _own_rollbacks(request: AuditRequest) -> list[dict[str, Any]]:
 def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
     state_dirs = [params["state_dir"] for params in request.modules.values() if not params["saves"]]
     if not request.states and (state_dirs or not request.modules):
+        if request.expectations:
+            from ..audit.expected.clients import note_pods
+            note_pods(kernel)
         kernel.facts[FOLLOWER.key] = read_follower(kernel, state_dirs[0] if state_dirs else request.state_dir)
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
@@ -178,9 +184,32 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
         read_pods(kernel, request.pods)
 
 
+def audit_with_expectations(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Changes,
+                            order: ExpectationOrder | None, expects_changes: bool = False) -> list[ModuleAudit]:
+    """Return the result of ``audit`` with the traces of the entries. Without any, none of their code is loaded."""
+    audits = audit(comparisons, reads, changes, expects_changes)
+    if not order:
+        return audits
+    from ..audit.expected.traced import with_expectations
+    return with_expectations(audits, order, comparisons, reads[-1], changes)
+
+
+def _try_expectations(request: AuditRequest, order: ExpectationOrder) -> dict[str, Any]:
+    from ..audit.expected.traced import NodeObjects
+    from ..audit.expected.tried import try_on_node
+    read = Read(KernelState(read_only=True), request.starts[-1])
+    objects = NodeObjects.of(order, request.comparisons(), read, Changes(request.snapshot, request.entries()))
+    return {TRIED: try_on_node(read.node, objects, order.traced)}
+
+
 def respond(request: str) -> str:
     """Return the packed ``AuditResponse`` to a packed ``AuditRequest``. Raises ``NetfilterError``."""
     asked = AuditRequest(*unpack(request))
+    if asked.expectations:
+        order = ExpectationOrder(*asked.expectations)
+        if order.traced:
+            return pack(_try_expectations(asked, order))
+        asked = asked._replace(expectations=order)
     tracebacks: set[str] = set()
     with tracebacks_to(tracebacks.add):
         response = audit_node(asked)

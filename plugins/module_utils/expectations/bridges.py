@@ -12,6 +12,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.namespaces import in_pods
 from ..netfilter.kernel.routes import Link
 from ..netfilter.rules.addresses import family_of
+from ..node_state.parts.listeners import POD_SOCKETS
 from ..reconcile.family_rules import FamilyRules
 from ..trace.evaluate.forwarding import bridge_bypass
 from ..trace.model.ranges import Ranges, contains, intersect, subtract, union
@@ -29,7 +30,7 @@ def absent_pods(rules: FamilyRules, pods: Ranges) -> Ranges:
     for bridge in filter(rules.routing.is_bridge, rules.routing.links):
         network, ports = rules.subnets(bridge), _ports(rules, bridge)
         if intersect(network, pods) and {port.kind for port in ports} == {"veth"}:
-            present = _namespaces_in(network, rules.family)
+            present = _namespaces_in(network, rules)
             if len(present) >= len(ports):
                 absent.append(subtract(intersect(network, pods), union(present)))
     return union(absent)
@@ -39,13 +40,18 @@ def unseen_pods(rules: FamilyRules, addresses: Ranges) -> Ranges:
     """Return those addresses for which the node has neither a pod nor a neighbour. It knows more than an export."""
     around = rules.surroundings
     unseen = subtract(addresses, union([around.own_pods, around.networks, around.remote, rules.after.local]))
-    return unseen and subtract(unseen, union(_namespaces_in(unseen, rules.family)))
+    return unseen and subtract(unseen, union(_namespaces_in(unseen, rules)))
 
 
-def _namespaces_in(network: Ranges, family: str) -> list[Ranges]:
+def _namespaces_in(network: Ranges, rules: FamilyRules) -> list[Ranges]:
+    def is_wanted(address: str) -> bool:
+        return family_of(address) == rules.family and contains(network, address_number(address))
+
+    if not rules.node.is_live:
+        pods = {tuple(filter(is_wanted, pod.addresses)) for pod in rules.node.read(POD_SOCKETS).values()}
+        return [union(map(network_ranges, addresses)) for addresses in pods if addresses]
     with suppress(OSError, NetfilterError):
-        return in_pods(lambda address: family_of(address) == family and contains(network, address_number(address)),
-                       lambda _namespace, addresses: union(map(network_ranges, addresses)))
+        return in_pods(is_wanted, lambda _namespace, addresses: union(map(network_ranges, addresses)))
     return []
 
 

@@ -21,7 +21,7 @@ from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
 from ..reconcile.family_rules import FamilyRules
 from ..reconcile.traffic import RELEASED
-from ..reconcile.whole_run import WholeRun
+from ..reconcile.whole_run import JointChange
 from ..trace.compare.frontends import has_proxy_rules
 from ..trace.compare.surroundings import Surroundings
 from ..trace.evaluate.rule_set import RuleSet
@@ -70,7 +70,7 @@ def has_no_rules(families: Sequence[RuleSet]) -> bool:
 class NodeCheck:
     """The expectations of one node."""
 
-    def __init__(self, whole: WholeRun, request: ExpectationRequest, objects: RunObjects) -> None:
+    def __init__(self, whole: JointChange, request: ExpectationRequest, objects: RunObjects) -> None:
         """``whole``: the run with all its plans."""
         self._whole, self._request, self._began = whole, request, time.monotonic()
         self._has_changes = any(change.after is not change.before for change in whole.changes)
@@ -249,7 +249,7 @@ class NodeCheck:
         rules = FamilyRules(node, (change.before, change.after), self._request.sysctls, of_family(sorted(pods), family),
                             layout.node_addresses(self._node))
         return FamilyTracer(rules, layout, self._node, node.read(NODE_LISTENERS), self._began,
-                            self._request.without_pods)
+                            self._request.without_pods, self._request.ended_pods)
 
 
 def _resolve(finder: ConnectionFinder, entry: RequestedEntry) -> _Resolved:

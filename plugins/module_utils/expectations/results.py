@@ -55,6 +55,10 @@ class ExpectationRequest(NamedTuple):
     of_other_hosts: Sequence[Expectation] = ()
     #: The addresses in mappings and entries of which the objects show that no pod has them.
     without_pods: Sequence[str] = ()
+    #: The pods that stand for all pods of the node. None: any that routes or objects show, or else a future one.
+    clients: Sequence[str] | None = None
+    #: The pods that the objects have on the node, and that are known to be gone. No link is assumed to come for them.
+    ended_pods: Sequence[str] = ()
 
     @property
     def all_entries(self) -> list[RequestedEntry]:

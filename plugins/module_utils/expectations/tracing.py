@@ -57,7 +57,7 @@ class FamilyTracer:
     """The traces of one family."""
 
     def __init__(self, rules: FamilyRules, layout: ClusterLayout, node: str, listeners: Sequence[Listener],
-                 began: float, without_pods: Sequence[str] = ()) -> None:
+                 began: float, without_pods: Sequence[str] = (), ended_pods: Sequence[str] = ()) -> None:
         """``layout``: has the old and the new pods. ``began``: when the time limit has begun."""
         self.rules, self._layout, self._listeners = rules, layout, listeners
         self._end = began + TIME_LIMIT
@@ -69,7 +69,8 @@ class FamilyTracer:
         self._own_pods = union(map(network_ranges, pods))
         absent = (intersect(self._own_pods, surroundings.without_pods) if surroundings.own_pods
                   else absent_pods(rules, union(map(network_ranges, filter(as_address, pods)))))
-        self._gone_pods = subtract(absent, union([rules.after.local, rules.behind.get(ASSUMED_LINK, ())]))
+        self._gone_pods = union([subtract(absent, union([rules.after.local, rules.behind.get(ASSUMED_LINK, ())])),
+                                 *map(network_ranges, of_family(ended_pods, rules.family))])
         self._unused = unseen_pods(rules, union(map(network_ranges, of_family(without_pods, rules.family))))
 
     def start(self, connection: ExpectedConnection, addresses: Sequence[str], must_fail: bool) -> BothSides:

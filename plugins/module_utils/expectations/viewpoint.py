@@ -40,6 +40,8 @@ def viewpoint_of(network: Network, layout: ClusterLayout, node: str, request: Ex
         shared = [text for text in own if intersect(network_ranges(text), surroundings.networks)]
         addresses += [text.partition("/")[0] for text in (*shared, *own)]
         outside.append(_outside(network, family, shared))
+    if request.clients is not None:
+        pods = list(request.clients)
     if request.is_retired:
         # It gets no further pods.
         pods = list(filter(as_address, pods))

@@ -43,7 +43,7 @@ class FamilyRules:
         rules, self.gaps = read_all_rules(node, family, with_proxy_table=with_proxy_table)
         if not rules.routing:
             raise NetfilterError(self.gaps[-1] if self.gaps else "the routes are unknown")
-        self.family, self.surroundings = family, Surroundings.of(network, family)
+        self.node, self.family, self.surroundings = node, family, Surroundings.of(network, family)
         assumed = _without_link(pods, rules.routing)
         self.routing = rules.routing = Routing(_after_preparation(network, family, (), assumed), family)
         planned = {*sides[1].tables, f"{NFT_FAMILIES[family]} {CALICO_TABLE}"}

@@ -22,7 +22,7 @@ class JointChange:
 
     def __init__(self, node: NodeState, tables: Sequence[str]) -> None:
         """``node``: the state before the first plan. ``tables``: the tables of nftables that the modules can change."""
-        self._node = node
+        self.node = node
         self.changes: list[RulesChange] = []
         self._plans: list[DataplanePlan] = []
         for family in node.families():
@@ -37,7 +37,7 @@ class JointChange:
 
     def traffic(self, limit: int = MOST_DESTINATIONS) -> TrafficEffects:
         """Return what all plans together change for connections. ``limit``: see ``traffic_of``."""
-        return traffic_on(self._node, self.changes, self.service_of, limit)
+        return traffic_on(self.node, self.changes, self.service_of, limit)
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""
@@ -49,20 +49,21 @@ class WholeRun(JointChange):
 
     def __init__(self, tables: Sequence[str], node: PlannedState) -> None:
         #: The state on which the next module must plan.
-        self.node = self._first = node
+        self.node: PlannedState
+        self._first = node
         super().__init__(node, tables)
 
     def without_plans(self) -> WholeRun:
         """Return a run for other plans that starts from the same rules, addresses and objects."""
         run = copy(self)
-        run.node = run._node = run._first = self._first.with_own_facts()
+        run.node = run._first = self._first.with_own_facts()
         run.changes, run._plans = [RulesChange(change.before, change.before) for change in self.changes], []
         return run
 
     def add(self, plan: DataplanePlan) -> None:
         """Add a plan that was made for ``node``."""
         self.follow(plan)
-        self.node = self._node = self.node.after([plan])
+        self.node = self.node.after([plan])
 
 
 def _followed_by(change: RulesChange, plan: DataplanePlan) -> RulesChange:

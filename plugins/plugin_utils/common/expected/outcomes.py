@@ -66,7 +66,7 @@ class ExpectationResult(NamedTuple):
         return [self.text, "" if self.scope == _ARRIVING else self.label]
 
 
-class _Fleet:
+class TracedFleet:
     """The answers of all hosts."""
 
     def __init__(self, hosts: Mapping[str, NodePaths]) -> None:
@@ -82,6 +82,14 @@ class _Fleet:
         """The paths with the old rules."""
         return FleetPaths(self.hosts, is_after=False)
 
+    def by_entry(self) -> dict[Expectation, dict[str, EntryPaths]]:
+        """Return the part of each host in each entry."""
+        parts: dict[Expectation, dict[str, EntryPaths]] = defaultdict(dict)
+        for host, paths in self.hosts.items():
+            for entry in paths.entries:
+                parts[entry.expectation][host] = entry
+        return parts
+
     def ends(self, paths: FleetPaths, host: str, start: Start, is_after: bool) -> list[PathEnd]:
         """Return the ends of a connection. ``is_after``: the side of its first host."""
         ends = list(paths.ends(host, start, start.sides.ways(is_after)))
@@ -93,20 +101,26 @@ class _Fleet:
 
 def judge_expectations(hosts: Mapping[str, NodePaths], moved: Collection[str] = ()) -> list[ExpectationResult]:
     """Return at least one result for each entry. ``moved``: the floating IPs that another host takes over."""
-    fleet = _Fleet(hosts)
-    by_entry: dict[Expectation, dict[str, EntryPaths]] = defaultdict(dict)
-    for host, paths in hosts.items():
-        for entry in paths.entries:
-            by_entry[entry.expectation][host] = entry
-    results = (result for expectation, parts in by_entry.items()
+    fleet = TracedFleet(hosts)
+    results = (result for expectation, parts in fleet.by_entry().items()
                for result in _EntryJudge(fleet, expectation, parts).results(moved))
     return [result for result in dict.fromkeys(results) if result.is_broken or not hosts[result.host].is_retired]
+
+
+def used_starts(fleet: TracedFleet, parts: Mapping[str, EntryPaths]) -> Iterator[tuple[str, Start]]:
+    """Yield the connections of an entry with their hosts, except those that a load balancer leads to other nodes."""
+    starts = [(host, start) for host, part in parts.items() for start in part.starts]
+    served = {start.label for _host, start in starts if not start.served_by}
+    for host, start in starts:
+        is_avoided = start.served_by and (start.label in served or not fleet.nodes >= {*start.served_by})
+        if not is_avoided:
+            yield host, start
 
 
 class _EntryJudge:
     """One expectation."""
 
-    def __init__(self, fleet: _Fleet, expectation: Expectation, parts: Mapping[str, EntryPaths]) -> None:
+    def __init__(self, fleet: TracedFleet, expectation: Expectation, parts: Mapping[str, EntryPaths]) -> None:
         self._fleet, self._expectation, self._parts = fleet, expectation, parts
         self._starts = [(host, start) for host, part in parts.items() for start in part.starts]
         self._empty = ExpectationResult(expectation.text, expectation.subject, "")
@@ -119,10 +133,8 @@ class _EntryJudge:
                 grade = Grade.FAILED if problem.is_certain else Grade.UNKNOWN
                 yield self._empty._replace(host=host, grade=grade, is_broken=problem.is_broken, reason=problem.reason,
                                            scope=_scope("", grade), has_failed_before=problem.is_old)
-        served = {start.label for _host, start in self._starts if not start.served_by}
-        for host, start in self._starts:
-            is_avoided = start.served_by and (start.label in served or not self._fleet.nodes >= {*start.served_by})
-            if not is_avoided and not (start.address in moved and _is_released(start)):
+        for host, start in used_starts(self._fleet, self._parts):
+            if not (start.address in moved and _is_released(start)):
                 yield from self._of_start(host, start)
         if not self._fleet.is_whole:
             yield from self._of_receivers()

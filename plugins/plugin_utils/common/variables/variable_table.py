@@ -277,7 +277,9 @@ VARIABLES: dict[str, PlaybookVariable] = {
     # Variables of the roles that protect a window, or that have a meaning of their own in a playbook.
     **dict.fromkeys(("node_refuse", "kube_nat_refuse", "calico_nat_refuse"),
                     _setting("list", "plan apply remove", {}, pin=Pin.MORE_ENTRIES, choices=REFUSABLE)),
-    "node_expect": _setting("list", "plan apply", {}, pin=Pin.MORE_ENTRIES, elements="raw"),
+    "node_expect": _setting("list", "plan apply verify collect", {
+        "verify": "connections that must work, or must not. See docs/expectations.md#in-an-audit"},
+        pin=Pin.MORE_ENTRIES, elements="raw"),
     "node_probe_expectations": _setting("bool", "plan apply", {}, default=True, pin=Pin.ON),
     "node_accept": _setting("list", "plan apply remove", {}, protects=False, harmless=_ACCEPTS_SHOWN),
     **{name: PlaybookVariable(kind, "", per_host=True, protects=True) for name, kind in (

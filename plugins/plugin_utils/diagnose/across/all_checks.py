@@ -5,7 +5,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from functools import partial
 
 from ansible.utils.display import Display
 
@@ -14,6 +15,7 @@ from ....module_utils.diagnosis.summary import Summary
 from ....module_utils.finding import Finding, merge_subjects
 from . import agents, egress, floating_ips, mtu, old_export, tunnel_ends
 from .check import AcrossCheck, Summaries
+from .expectations import expectation_findings
 
 CHECKS: tuple[AcrossCheck, ...] = (
     tunnel_ends.CHECK,
@@ -29,15 +31,19 @@ def findings_across(by_host: Mapping[str, Summary]) -> dict[str, list[Finding]]:
     """Return the findings of all checks, by the host that they belong to."""
     summaries = Summaries(by_host)
     findings: dict[str, list[Finding]] = {}
-    for check in CHECKS:
+    runs = [(check.subject, partial(_by_host, check, summaries)) for check in CHECKS]
+    for subject, run in (*runs, ("the expectations", partial(expectation_findings, by_host))):
         try:
-            for node, finding in check.run(summaries):
-                if node in summaries.hosts:
-                    findings.setdefault(summaries.hosts[node], []).append(finding)
+            for host, finding in run():
+                findings.setdefault(host, []).append(finding)
         except Exception as error:
             # A defect of one check must not hide the outage that another one finds.
             with tracebacks_to(Display().vvv):
-                failure = failure_of(f"{check.subject} could not be compared between the nodes", error).finding()
+                failure = failure_of(f"{subject} could not be compared between the nodes", error).finding()
             for host in summaries.hosts.values():
                 findings.setdefault(host, []).append(failure)
     return {host: list(merge_subjects(of_host).values()) for host, of_host in findings.items()}
+
+
+def _by_host(check: AcrossCheck, summaries: Summaries) -> Iterator[tuple[str, Finding]]:
+    return ((summaries.hosts[node], finding) for node, finding in check.run(summaries) if node in summaries.hosts)

@@ -13,9 +13,11 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ....module_utils.audit.audit import ModuleAudit, Read, audit
+from ....module_utils.audit.audit import ModuleAudit, Read
 from ....module_utils.audit.changes import Changes, LogEntry, entries_from_json
 from ....module_utils.audit.comparison import Comparison
+from ....module_utils.audit.expected.records import ExpectationOrder
+from ....module_utils.commands.node_audit import audit_with_expectations
 from ....module_utils.felix.options import PARAMETERS
 from ....module_utils.files.content import InputFile
 from ....module_utils.node_state.from_capture import CapturedState
@@ -41,14 +43,14 @@ class Collected:
     services: str = ""
     created: float = field(default_factory=time.time)
 
-    def audit(self, comparisons: Sequence[Comparison]) -> list[ModuleAudit]:
+    def audit(self, comparisons: Sequence[Comparison], order: ExpectationOrder | None = None) -> list[ModuleAudit]:
         """Repeat the audit. The changes count only if the comparisons have the objects that they refer to."""
         first = comparisons[0]
         is_same_cluster = self.changes and services_digest(first.objects or ()) == self.services
         changes = Changes((first.params.cluster_sha256 or "") if is_same_cluster else "", self.changes, self.problem)
         reads = [Read(CapturedState(state), start) for state, start in zip(self.states, self.starts)]
         return [audited._replace(result=audited.result._replace(collected=self.created))
-                for audited in audit(comparisons, reads, changes)]
+                for audited in audit_with_expectations(comparisons, reads, changes, order)]
 
     def to_bytes(self) -> bytes:
         """Return the content of the node's file."""
