@@ -46,14 +46,15 @@ def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
     assert set(agent.files()) == {"applied/calico_masq.json", "applied/kube_nat_chains.json",
                                   "applied/service_loop_block.json", "guard/last.json", "previous/snapshot.json",
                                   "previous/written.json", "guard/history.json", "guard/later.json",
-                                  "guard/writes.json"}
+                                  "guard/writes.json", "guard/places.json"}
     predicted = agent.guard("rolled_back", check=True)
     assert everything(agent.node) == new
     back = agent.guard("rolled_back")
     assert (back["changed"], back["restored"], back["diff"]) == (True, predicted["restored"], predicted["diff"])
     assert back["diff"]
     assert everything(agent.node) == old
-    assert {name: content for name, content in agent.files().items() if name.startswith("applied/")} == configurations
+    assert {name: content for name, content in agent.files().items() if name in configurations} == configurations
+    assert {name for name in agent.files() if name.startswith("applied/")} <= configurations.keys()
     assert not agent.guard("rolled_back")["changed"]
 
 
