@@ -19,7 +19,8 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
         "trace/evaluate/rule_set", "agent/session", "commands/outlook", "agent/commit_confirm/rollback",
         "agent/taken_over", "reconcile/lockout", "reconcile/reconcile", "commands/trials", "agent/followed_input",
-        "felix/iptables/jump_places", "agent/healing/places", "agent/healing/confirmed_places", "commands/service_writer",
+        "felix/iptables/jump_places", "agent/healing/places", "commands/service_writer",
+        "agent/healing/confirmed_places",
         "agent/commit_confirm/self_check", "agent/commit_confirm/trial_phase", "reconcile/iptables/route_localnet"))}
 
 
