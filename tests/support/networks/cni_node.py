@@ -65,6 +65,16 @@ ADDRESSES = {
         {"fd00:96::/112": "fd00:96::999", "2001:db8:f::/64": "2001:db8:f::99"})}
 
 
+class SecondLink(NamedTuple):
+    """The addresses on the link ``eth1`` between node and router, which has only IPv4."""
+
+    node: str = "198.18.0.11"
+    server: str = "198.18.0.1"
+
+
+SECOND_LINK = SecondLink()
+
+
 class Request(NamedTuple):
     """A datagram from ``client`` or a pod."""
 
@@ -121,6 +131,15 @@ class CniNode:
         for own in ADDRESSES.values():
             for address in (own.outside, own.other_node, *own.unused.values()):
                 self._listen("router", self._router, address)
+
+    def add_second_link(self) -> None:
+        """Connect the node to a second network. Replies to its other addresses come back on the first link."""
+        for host in (self._router, self.node):
+            host.exec("sysctl", "-qw", *(f"net.ipv4.conf.{link}.rp_filter=0" for link in ("all", "default", "eth0")))
+        run_ip(self._router, [f"link add eth1 up type veth peer name eth1 netns {self.node.name}",
+                              f"addr add {SECOND_LINK.server}/24 dev eth1"])
+        run_ip(self.node, ["link set eth1 up", f"addr add {SECOND_LINK.node}/24 dev eth1"])
+        self._listen("router", self._router, SECOND_LINK.server)
 
     def add_pod(self, name: str, number: int) -> None:
         """Create a pod that answers requests."""
