@@ -80,7 +80,8 @@ class ChangedPods:
             sides = _without_forward_filter(sides[0]), _without_forward_filter(sides[1])
             old = list(self._ways(rules, sides[0], sources, target, TrialPhase.BEFORE))
         new = list(self._ways(rules, sides[1], sources, target, TrialPhase.AFTER))
-        groups, endpoints = defaultdict(list), defaultdict(list)
+        groups: dict[object, list[Source]] = defaultdict(list)
+        endpoints: dict[object, list[Source]] = defaultdict(list)
         receivers = union(way.receivers for way in (*old, *new))
         for pod in pods:
             if change := _change_of(address_number(pod.address), old, new):
