@@ -13,14 +13,15 @@ from pathlib import Path
 
 _PLUGINS = Path(__file__).parents[3] / "plugins"
 #: The borders at which a run loads only the code that it needs. On a node, that code is in memory.
-_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modules/node_audit.py", *(
+_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modules/node_audit.py",
+                   "plugin_utils/diagnose/audit/expectations.py", *(
     f"module_utils/{path}.py" for path in (
         "commands/cli", "commands/rule_modules", "commands/run_module", "commands/steps", "agent/healing/heal",
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
         "trace/evaluate/rule_set", "agent/session", "commands/outlook", "agent/commit_confirm/rollback",
         "agent/taken_over", "reconcile/lockout", "reconcile/reconcile", "commands/trials", "agent/followed_input",
         "felix/iptables/jump_places", "agent/healing/places", "commands/service_writer",
-        "agent/healing/confirmed_places",
+        "agent/healing/confirmed_places", "commands/node_audit",
         "agent/commit_confirm/self_check", "agent/commit_confirm/trial_phase", "reconcile/iptables/route_localnet"))}
 
 

@@ -111,16 +111,20 @@ def _trace(audits: Sequence[ModuleAudit], order: ExpectationOrder, objects: Node
         whole.follow(plan)
     request, layout = objects.with_pods(node), objects.layout
     paths = NodeCheck(whole, request, RunObjects(objects.items)).paths()
+    doubts = EntryDoubts(node, layout, request, _audited_input(audits, order, objects, whole, lacks_changes))
+    of_entries = [doubt for entry in request.all_entries for doubt in doubts.of(entry.expectation)]
+    return TracedEntries(as_json(paths), of_entries, list(plans)), _suspects(audits, paths, doubts)
+
+
+def _audited_input(audits: Sequence[ModuleAudit], order: ExpectationOrder, objects: NodeObjects, whole: JointChange,
+                   lacks_changes: bool) -> AuditedInput:
     findings = [finding for audited in audits for finding in audited.findings]
     is_compared = any(audited.module == KUBE_NAT_CHAINS.name and audited.result.summary for audited in audits)
     has_rules = is_compared or any(has_proxy_rules(change.before) for change in whole.changes)
     moving = {name for finding in findings if finding.code in (POD_MOVED.name, NOT_DIAGNOSED.name)
               for name in finding.subject}
-    audited = AuditedInput(_changing(objects, findings, lacks_changes), moving,
-                           has_rules and not node.virtual_servers(), order.has_all_services)
-    doubts = EntryDoubts(node, layout, request, audited)
-    of_entries = [doubt for entry in request.all_entries for doubt in doubts.of(entry.expectation)]
-    return TracedEntries(as_json(paths), of_entries, list(plans)), _suspects(audits, paths, doubts)
+    return AuditedInput(_changing(objects, findings, lacks_changes), moving,
+                        has_rules and not whole.node.virtual_servers(), order.has_all_services)
 
 
 def _changing(objects: NodeObjects, findings: Sequence[Finding], lacks_changes: bool) -> Callable[[str], bool]:

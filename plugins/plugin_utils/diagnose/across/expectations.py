@@ -139,10 +139,8 @@ class _AuditedEntry:
 
     def _of_failed(self, host: str, start: Start, ends: Sequence[PathEnd], whole: Graded) -> _Findings:
         """Yield a finding for each node that decides a failing path."""
-        failing = [(end, graded) for end in ends
-                   if (graded := grade_ends(self._entry, start, [end])).grade > Grade.UNKNOWN and not graded.is_partial]
         part = "in part, " if whole.grade == Grade.PARTLY_FAILED else ""
-        for end, graded in [pair for pair in failing if not pair[0].way.condition] or failing:
+        for end, graded in self._failing(start, ends):
             if graded.grade == Grade.FAILED and self._is_proven(host, start, [end]):
                 outcome = "work" if self._entry.works else "fail"
                 yield host, self._unknown(f"real connections {outcome}, against the trace: {graded.reason_for(host)}")
@@ -153,6 +151,12 @@ class _AuditedEntry:
             for blamed in dict.fromkeys([culprit, *on_path]):
                 reason = start.missing_endpoints or graded.reason_for(blamed)
                 yield blamed, self._failure(f"{start.label}: {part}{reason}")
+
+    def _failing(self, start: Start, ends: Sequence[PathEnd]) -> list[tuple[PathEnd, Graded]]:
+        """Return the failing paths that rest on no condition, or else all."""
+        failing = [(end, graded) for end in ends
+                   if (graded := grade_ends(self._entry, start, [end])).grade > Grade.UNKNOWN and not graded.is_partial]
+        return [pair for pair in failing if not pair[0].way.condition] or failing
 
     def _is_proven(self, host: str, start: Start, ends: Sequence[PathEnd]) -> bool:
         """Return whether real connections of the same client to all these destinations do what the entry says."""
