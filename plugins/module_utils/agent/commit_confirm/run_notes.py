@@ -94,18 +94,22 @@ def _with_outcomes(state_dir: StateDir) -> list[tuple[RunNote, str]]:
     last = state_dir.read_json(*guard.LAST) or {}
     undone_id = last.get("run_id") if last.get("outcome") == guard.ROLLED_BACK else None
     runs = history.read(state_dir) if notes or undone_id else []
-    # The history has a run as rolled back until its confirmation is recorded.
-    running = [state_dir.read_json(*path) or {} for path in (guard.ARMED, guard.CONFIRMED)]
+    running = _running_since(state_dir)
     undone = next((run for run in reversed(runs) if run.run_id == undone_id), None)
     result = []
     for run in runs:
-        note, is_running = notes.get((run.run_id, run.since)), any(run.since == own.get("since") for own in running)
+        note, is_running = notes.get((run.run_id, run.since)), run.since in running
         if run is undone and not is_running:
             note = _with_reason(note or RunNote(run.run_id, run.since), str(last.get("reason")),
                                 history.modified(state_dir, *guard.LAST))
         if note:
             result.append((note, "" if is_running else run.outcome))
     return result
+
+
+def _running_since(state_dir: StateDir) -> list[float | None]:
+    """Return the start of a run that is armed or being confirmed. The history has it as rolled back until then."""
+    return [(state_dir.read_json(*path) or {}).get("since") for path in (guard.ARMED, guard.CONFIRMED)]
 
 
 def _with_reason(note: RunNote, reason: str, time: float) -> RunNote:

@@ -84,15 +84,12 @@ class NodeModules:
         record, settings, start = self.record, self.settings, time.monotonic()
         steps = {step: self._for_look(step) for step in settings.steps if step != STOP_HEALING}
         has_saves = any(options.values.get("saves") for options in steps.values())
-        reports = bool(record.command) and (settings.is_removal or not is_check)
+        request = self._notes_request(is_check, has_saves)
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request,
             effects=None if is_check or has_saves else self._effects_request(settings.modules),
-            noted_runs=None if has_saves else {"state_dir": settings.state_dir, "reports": reports})
-        record.noted_runs = plain(fields["noted_runs"])
-        for run in record.noted_runs if reports else ():
-            if run["is_untold"]:
-                enter(RolledBackAlone(run["run_id"], run["reason"]), self.host)
+            noted_runs=request)
+        self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
         record.effect_warnings, record.built_in = plain(fields["effect_warnings"]), plain(fields["built_in"])
@@ -103,6 +100,18 @@ class NodeModules:
         for module in settings.modules:
             results[module] = self._note_module(module, steps[module], results[module], module in fields["checked"])
         record.results = {step: StepResult(*plain(known)) for step, known in results.items()}
+
+    def _notes_request(self, is_check: bool, has_saves: bool) -> dict[str, Any]:
+        """Return the argument of ``read_noted_runs``. A removal always looks in check mode."""
+        reports = bool(self.record.command) and (self.settings.is_removal or not is_check)
+        return {} if has_saves else {"state_dir": self.settings.state_dir, "reports": reports}
+
+    def _keep_notes(self, runs: list[dict[str, Any]], request: Mapping[str, Any]) -> None:
+        """Keep the notes of the node, and let the result report its own rollbacks."""
+        self.record.noted_runs = runs
+        for run in runs:
+            if run["is_untold"] and request["reports"]:
+                enter(RolledBackAlone(run["run_id"], run["reason"]), self.host)
 
     def _note_module(self, module: str, options: Options, known: StepResult, is_check: bool) -> StepResult:
         """Keep what the look has learned from a module, and return its result with what the controller adds."""
