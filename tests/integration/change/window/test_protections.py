@@ -134,7 +134,7 @@ def an_export_of_one_namespace_fails(site):
 
 def a_review_that_fails_leaves_no_older_one(site):
     def reports():
-        return {path.read_text() for path in (site.folder / "reports").glob("*.*")}
+        return {path.read_text() for path in (site.folder / "reports").glob("[!.]*.*")}
 
     site.review().ok()
     older = reports()
