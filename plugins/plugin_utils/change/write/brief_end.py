@@ -30,7 +30,8 @@ def brief_end(result: CommandResult, senders: Sequence[SenderTrials], unfinished
 def fitted(topics: Sequence[Sequence[str]], room: int) -> list[str]:
     """Return the first topics in at most ``room`` lines. The lines of a topic are joined if that is needed."""
     shown = [topic for topic in topics if topic][:room]
-    spare, lines = room - len(shown), []
+    spare = room - len(shown)
+    lines: list[str] = []
     for topic in shown:
         if len(topic) - 1 <= spare:
             spare -= len(topic) - 1
