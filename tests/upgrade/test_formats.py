@@ -77,11 +77,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.end_state import end_state_pins
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import UndoCommand
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import note_outcomes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import (
-    FailedAttempt,
-    enter_run,
-    note_attempt,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import enter_command, enter_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved.content import SavedGuard, SavedResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import trial_data
@@ -96,20 +92,22 @@ from upgrade.record import record, stored_files
 
 FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
-    "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
-    "guard/later.json": formats.LATER_CHANGES, "failed-attempts.json": formats.FAILED_ATTEMPTS,
+    "guard/history.json": formats.RUN_HISTORY, "log.json": formats.COMMAND_LOG,
+    "guard/later.json": formats.LATER_CHANGES,
     "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
     "guard/trials.json": formats.OWN_TRIALS, "guard/left.json": formats.LEFT_RULES,
     "guard/notes.json": formats.RUN_NOTES,
-    "result.json": formats.WRITE_RESULT, "runs/*": formats.WRITE_RESULT, "rolled-back.json": formats.UNDONE_CHANGES,
+    "result.json": formats.WRITE_RESULT, "runs/*": formats.WRITE_RESULT,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
     "cache/versions.json": formats.CLUSTER_STAMPS, "versions-*": formats.SNAPSHOT_VERSIONS,
     "pods-*": formats.POD_DIRECTORY}
+#: test_command_log.py opens the files that releases have written.
+ONLY_READ = (formats.LAST_RUN, formats.FAILED_ATTEMPTS, formats.UNDONE_CHANGES)
 #: Keys of mappings whose own keys are data.
 BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules", "nodes",
-           "stamps", "pods", "programs"}
+           "stamps", "pods", "programs", "runs"}
 #: Keys of values that have a format of their own.
 NESTED = {"applied", "items"}
 
@@ -148,7 +146,7 @@ def current_formats(folder):
     audit = Audit({"node1": HostFindings("1.36", (stale,))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     enter_run(str(folder / ".nodenet"), "run-3", ["node1"])
-    note_attempt(str(folder / ".nodenet"), ["node1"], FailedAttempt("apply", 1.5))
+    enter_command(str(folder / ".nodenet"), "rollback")
     note_outcomes(str(folder / ".nodenet"), "run-3", {"node1": (["mark"], "a probe has failed")}, {})
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
     for path in stored_files(folder).values():
@@ -209,7 +207,7 @@ def current_formats(folder):
     found[formats.COLLECTED_NODE.name].update(f"{kind.__name__}: {' '.join(kind._fields)}" for kind in (
         Workloads, Pod, ContainerPort, Policy, Listener, PodSockets, HealthAnswer, FollowerHealth))
     return {f"{one.name} {one.version}": sorted(found[one.name])
-            for one in vars(formats).values() if isinstance(one, formats.Format)}
+            for one in vars(formats).values() if isinstance(one, formats.Format) and one not in ONLY_READ}
 
 
 def with_any_pending_module(lines):
