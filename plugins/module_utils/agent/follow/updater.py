@@ -112,8 +112,7 @@ class ModuleUpdater:
         assumed = None if compare else known
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
-        if not module.has_services:
-            keep_places(context.node, read_places(self._state_dir))
+        self._keep_places(context)
         epoch = self._flow_epoch()
         if context.node is known:
             context.counts_flows_first = False
@@ -133,6 +132,10 @@ class ModuleUpdater:
         self._input = new_input
         self._log_news(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
         return Updated(_summary(done), time.monotonic() - started, self._health_checks)
+
+    def _keep_places(self, context: RunContext) -> None:
+        if self._module != KUBE_PROXY:
+            keep_places(context.node, read_places(self._state_dir))
 
     def _resume_localnet(self, compare: bool) -> None:
         """Set the sysctl ``route_localnet`` whenever a boot or a flush may have happened."""

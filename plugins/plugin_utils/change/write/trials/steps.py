@@ -87,8 +87,8 @@ def _planned_write(modules: NodeModules, record: HostChanges, sent: Mapping[str,
                 and (module.name != KUBE_PROXY or module.option_changes or module.has_same_objects)]
     if not changing:
         return None
-    return plain({"runs": [[name, sent[name]] for name in MODULE_ORDER if name in sent], "changing": changing,
-                  "sysctls": modules.export.sysctls()})
+    return {"runs": plain([[name, sent[name]] for name in MODULE_ORDER if name in sent]), "changing": plain(changing),
+            "sysctls": modules.export.sysctls()}
 
 
 def login_ports(modules: NodeModules) -> list[int]:
