@@ -115,9 +115,7 @@ def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[En
 
 
 def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side: _Side) -> EntryEffect:
-    if misses := certain_misses(ways):
-        return effect._replace(state=EffectState.WITHOUT_EFFECT, reason=reasons.of_misses(misses, side.rules))
-    if reason := reasons.of_order(ways, partial(reasons.of_misses, rules=side.rules)):
+    if reason := _why_without_effect(ways, side.rules):
         return effect._replace(state=EffectState.WITHOUT_EFFECT, reason=reason)
     hits = [way for way in ways if way.grade == WayGrade.HIT]
     if open_way := next((way for way in ways if way.grade in (WayGrade.MISS, WayGrade.UNKNOWN)), None):
@@ -129,6 +127,12 @@ def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side
     if stopped := [way for way in ways if not way.exchange.works]:
         return _of_stopped_pods(effect, stopped, side.entries)
     return effect._replace(reason=_NO_LINKS)
+
+
+def _why_without_effect(ways: list[GradedWay], rules: RuleSet) -> str:
+    if misses := certain_misses(ways):
+        return reasons.of_misses(misses, rules)
+    return reasons.of_order(ways, partial(reasons.of_misses, rules=rules))
 
 
 def _of_stopped_pods(effect: EntryEffect, ways: Sequence[GradedWay], entries: CalicoEntries) -> EntryEffect:
