@@ -35,7 +35,7 @@ from ..trace.compare.series import OwnedPart, Series
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import row_key
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.ranges import ANY, Ranges, intersect, only, subtract, union
+from ..trace.model.ranges import ANY, Ranges, RangesIndex, intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, entries_in, plans_on
 from .patches import DRIFT, OBJECTS, OPTION, STATE, UNRECORDED, ModuleHistory, Patch, in_order
@@ -48,6 +48,19 @@ _MOST_STRAY_RULES = 100
 DescribedRow = tuple[Row, RowContent, dict[str, Any]]
 
 
+class _Entries:
+    """Floating IPs, pools and blocked ranges."""
+
+    def __init__(self, entries: Iterable[str]) -> None:
+        self.all = dict.fromkeys(sorted(entries))
+        self._listed, self._index = list(self.all), RangesIndex(map(network_ranges, self.all))
+
+    def overlapping(self, addresses: Ranges, family: str) -> list[str]:
+        """Return those that have some of the addresses."""
+        entries = (self._listed[position] for position in self._index.overlapping(addresses))
+        return [entry for entry in entries if _overlaps(entry, addresses, family)]
+
+
 class _PlannedPatch(NamedTuple):
     """A patch that changes rules, together with the earlier ones of its module that cannot be planned alone."""
 
@@ -55,7 +68,7 @@ class _PlannedPatch(NamedTuple):
     #: The rules of each family after it.
     rules: Sequence[RuleSet]
     #: The floating IPs, pools and blocked ranges that it adds, removes or alters.
-    entries: Sequence[str]
+    entries: _Entries
 
 
 def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
@@ -121,7 +134,7 @@ class _Search:
         planned = list(self._plan(again, patches))
         self.result["stray_rules"] = _stray_rules(first, planned)
         self.result["edited_entries"] = [[patch.run[0].name, entry] for step in planned for patch in step.patches
-                                         if patch.kind in (OBJECTS, UNRECORDED) for entry in step.entries]
+                                         if patch.kind in (OBJECTS, UNRECORDED) for entry in step.entries.all]
         only_patch = planned[0].patches[0] if sum(len(step.patches) for step in planned) == 1 else None
         if only_patch and only_patch.kind in (DRIFT, STATE, OPTION):
             self.result["of_all_rows"] = PatchCause(only_patch.kind, only_patch.run[0].name, only_patch.option)
@@ -216,10 +229,9 @@ class _Search:
             return sorted({name for address, name in self._addresses if _overlaps(address, destinations, row.family)})
         if patch.run[0].name == "service_loop_block" and (blocking := _with_receivers(step.entries, row, content)):
             return blocking
-        if explaining := [entry for entry in step.entries if entry in change.get("entries", ())]:
+        if explaining := sorted(step.entries.all.keys() & set(change.get("entries", ()))):
             return explaining
-        touching = ([entry for entry in step.entries if _overlaps(entry, end, row.family)]
-                    for end in (*_ends(row, content), ANY))
+        touching = (step.entries.overlapping(end, row.family) for end in (*_ends(row, content), ANY))
         return next(filter(None, touching), [])
 
 
@@ -232,11 +244,11 @@ def _overlaps(network: str, addresses: Ranges, family: str) -> bool:
     return family_of(network.partition("/")[0]) == family and bool(intersect(network_ranges(network), addresses))
 
 
-def _with_receivers(ranges: Sequence[str], row: Row, content: RowContent) -> list[str]:
+def _with_receivers(ranges: _Entries, row: Row, content: RowContent) -> list[str]:
     """Return the ranges with an endpoint of a row. Rules block a connection after its translation."""
     receivers = union(outcome.address for change in content.changes for outcome in (*change.before, *change.after))
     endpoints = subtract(receivers, union(change.who.packets.destination for change in content.changes))
-    return [network for network in ranges if _overlaps(network, endpoints, row.family)]
+    return ranges.overlapping(endpoints, row.family)
 
 
 def _ends(row: Row, content: RowContent) -> list[Ranges]:
@@ -256,9 +268,9 @@ def _count_services(items: Sequence[Any]) -> int:
                for item in mappings_among(items))
 
 
-def _changed_entries(before: Sequence[RuleSet], after: Sequence[RuleSet]) -> list[str]:
+def _changed_entries(before: Sequence[RuleSet], after: Sequence[RuleSet]) -> _Entries:
     old, new = entries_in(before), entries_in(after)
-    return sorted({entry for kind in new for entry, _value in old[kind].items() ^ new[kind].items()})
+    return _Entries({entry for kind in new for entry, _value in old[kind].items() ^ new[kind].items()})
 
 
 def _stray_rules(first: Sequence[RuleSet], planned: Sequence[_PlannedPatch]) -> list[list[str]]:

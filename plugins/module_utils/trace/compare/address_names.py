@@ -5,13 +5,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ...netfilter.rules.addresses import BITS
 from ..evaluate.rule_set import RuleSet
 from ..model.describe import PLAIN, Wording, describe_addresses, describe_exceptions
-from ..model.ranges import Ranges, intersect, intervals, single, subtract, union
+from ..model.ranges import Ranges, RangesIndex, intersect, intervals, single, subtract, union
 
 _MAX_NAMES = 6
 
@@ -66,6 +66,19 @@ def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[Address
 
 def _size(rules: RuleSet, addresses: Ranges) -> int:
     return sum(end - first for first, end in intervals(intersect(addresses, (0, 1 << BITS[rules.family]))))
+
+
+class NameIndex:
+    """Finds names by their addresses. A node can have thousands, and a change a row for each."""
+
+    def __init__(self, names: Iterable[AddressName]) -> None:
+        self.all = list(names)
+        self.addresses = union(name.addresses for name in self.all)
+        self._index = RangesIndex(name.addresses for name in self.all)
+
+    def touching(self, addresses: Ranges) -> list[AddressName]:
+        """Return the names that have some of the addresses, in their order."""
+        return [self.all[position] for position in self._index.overlapping(addresses)]
 
 
 def containing(addresses: Ranges, names: Sequence[AddressName]) -> AddressName | None:

@@ -11,17 +11,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from itertools import islice
 from typing import NamedTuple
 
 from ...netfilter.rules.compare import changed_rules
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Branch, Packets
-from ..model.ranges import ANY, Ranges, intersect, only, single, subtract, union
+from ..model.ranges import ANY, Ranges, RangesIndex, intersect, members, only, single, subtract, union
 from ..model.rules import ACCEPT, NAT_PRIORITIES, NO_MATCH, BaseChain, RuleTable
 
 #: Up to so many addresses are handled together. The time for more grows with the square of their number.
 _MANY_ADDRESSES = 16
+_HAIRPIN_CHAIN = "cali-fip-snat"
 _FELIX_ID = re.compile(r'(?<=cali:)[\w-]{16}(?=[";])')
 
 
@@ -176,12 +178,21 @@ class AffectedDestinations:
                         # The rule of a floating IP names the destination itself.
                         yield from self._restrict(table, entering, rule)
 
+    @cached_property
+    def _hairpins(self) -> list[int]:
+        """The pods that have a rule for the connections to themselves. In iptables, it begins with their source."""
+        addresses = {model.required_destination(rule) for rules in self._sets for model in rules.models.values()
+                     for chain, texts in model.chains.items() if chain.endswith(_HAIRPIN_CHAIN) for rule in texts}
+        return sorted(address for address in addresses if address is not None)
+
     def _separate(self, destination: Destination) -> Iterator[Destination]:
         """Yield a destination. If rules name many of its addresses, yield the rest first, and each of these."""
         named: Collection[int] = ()
         if only(destination.addresses) is None:
             named = dict.fromkeys(address for rules in self._sets for address in rules.named_addresses(
                 destination.addresses))
+            if len(hairpins := list(members(self._hairpins, destination.addresses))) > _MANY_ADDRESSES:
+                named = dict.fromkeys([*named, *hairpins])
         if len(named) <= _MANY_ADDRESSES:
             yield destination
             return
@@ -212,8 +223,13 @@ def _differing(before: Sequence[str], after: Sequence[str]) -> Sequence[str]:
 def _largest(destinations: Collection[Destination]) -> list[Destination]:
     """Drop destinations that others contain."""
     wide = [one for one in destinations if only(one.addresses) is None]
+    index = RangesIndex(destination.addresses for destination in wide)
     by_address: dict[Ranges, list[Destination]] = {}
     for one in destinations:
         by_address.setdefault(one.addresses, []).append(one)
-    return [one for one in destinations
-            if not any(other is not one and other.contains(one) for other in (*by_address[one.addresses], *wide))]
+
+    def is_contained(inner: Destination) -> bool:
+        around = [wide[position] for position in index.overlapping(single(inner.addresses[0]))]
+        return any(other is not inner and other.contains(inner) for other in (*by_address[inner.addresses], *around))
+
+    return [destination for destination in destinations if not is_contained(destination)]

@@ -13,7 +13,7 @@ from ..model.describe import FOR_KEYS, LOCALHOST, THIS_NODE, Wording, describe_e
 from ..model.packets import DESTINATION, Packets
 from ..model.ranges import ANY, Ranges, intersect, only, subtract, union
 from ..model.rules import ACCEPT, UNKNOWN
-from .address_names import AddressName, containing, describe_by_names
+from .address_names import AddressName, NameIndex, containing, describe_by_names
 from .difference import TrafficChange
 from .frontends import cluster_ips, service_addresses
 from .range_hosts import ipvs_addresses, routed_networks, shared_networks
@@ -48,7 +48,8 @@ class Destinations:
         self._ranges = [name for name in self._names if name.is_service_range]
         self._for_services = union([rules.addresses.virtual, *(name.addresses for name in self._ranges)])
         #: The names of all but ranges of service addresses.
-        self.other_names = [name for name in self._names if not name.is_service_range]
+        self.other_names = NameIndex(name for name in self._names if not name.is_service_range)
+        self._all_names = NameIndex(self._names)
         #: The addresses of pods and nodes, as far as they are known.
         self.inside = union([rules.addresses.pods, rules.before.local,
                              *(name.addresses for name in self._names if name.is_inside)])
@@ -101,6 +102,10 @@ class Destinations:
         return union([rules.addresses.virtual, service_addresses(rules.before), service_addresses(rules.after)])
 
     @cached_property
+    def _frontends(self) -> Ranges:
+        return union([self.of_services, self.floating_ips])
+
+    @cached_property
     def wording(self) -> Wording:
         """The wording of the texts for people."""
         return Wording(self.of_services)
@@ -141,7 +146,7 @@ class Destinations:
                 continue
             for change in self._by_name(whole):
                 packets = change.who.packets
-                name = containing(packets.destination, self._names)
+                name = containing(packets.destination, self._all_names.touching(packets.destination))
                 if change.rule and not name:
                     yield change, ""
                     continue
@@ -167,7 +172,7 @@ class Destinations:
         packets = change.who.packets
         is_served = bool(service) or all(outcome.address for outcome in (*change.before, *change.after))
         is_of_range = self.are_service_addresses(packets.destination) and not is_served
-        names = self._names if is_of_range else self.other_names
+        names = (self._all_names if is_of_range else self.other_names).touching(packets.destination)
         name = containing(packets.destination, names)
         whole = describe_by_names(self._rules.before, packets.destination, [name] if name else names, wording)
         text = whole
@@ -189,7 +194,7 @@ class Destinations:
         """
         if service or is_translated(change):
             return change
-        others = subtract(change.who.packets.destination, union([self.of_services, self.floating_ips]))
+        others = subtract(change.who.packets.destination, self._frontends)
         return change.restrict(DESTINATION, others) if others else change
 
     def place_of_all(self, changes: Sequence[TrafficChange], service: str) -> Place:
@@ -211,9 +216,11 @@ class Destinations:
 
     def _by_name(self, change: TrafficChange) -> Iterator[TrafficChange]:
         """Divide connections among the floating IPs that translate them, or the ranges that block them."""
-        rest, names = change.who.packets.destination, self._ranges if _blocks_or_unblocks(change) else []
+        rest, names = change.who.packets.destination, []
         if is_translated(change):
-            names = [name for name in self.other_names if name.kind]
+            names = [name for name in self.other_names.touching(rest) if name.kind]
+        elif _blocks_or_unblocks(change):
+            names = [name for name in self._all_names.touching(rest) if name.is_service_range]
         for name in reversed(names):
             if inside := intersect(rest, name.addresses):
                 yield change.restrict(DESTINATION, inside)

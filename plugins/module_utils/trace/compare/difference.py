@@ -18,9 +18,9 @@ from ..evaluate.summaries import Summaries
 from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget, BudgetError
 from ..model.packets import DESTINATION_PORT, PROTOCOL, STATES, Packets
 from ..model.ranges import ANY, Ranges, complement, intersect, intervals, single, subtract, union
-from ..model.values import network_ranges
+from ..model.values import address_number, network_ranges
 from .affected import AffectedDestinations, Destination
-from .classes import PacketClass, Shares, changed_classes
+from .classes import Outcome, PacketClass, Shares, changed_classes
 from .shapes import FEWEST_DESTINATIONS, Shapes
 
 #: The budget grows with each address that compared packets arrive at, because work in proportion to the number of
@@ -73,6 +73,7 @@ class SimilarDestinations:
 
     def __init__(self, states: Sequence[RuleSet], budget: Budget) -> None:
         self._shapes, self._budget, self._count = Shapes(states), budget, 0
+        self._address_text = states[0].address_text
         #: The borders of the destination that was compared, its changes, and what it has added to the budget.
         self._known: dict[Hashable, tuple[Sequence[int], list[TrafficChange], int]] = {}
 
@@ -87,7 +88,7 @@ class SimilarDestinations:
             borders, changes, steps = known
             self._budget.steps += steps
             new_borders = dict(zip(borders, shape.borders))
-            return [_moved(change, new_borders, rule) for change in changes]
+            return [_moved(change, new_borders, rule, self._address_text) for change in changes]
         steps = self._budget.steps
         changes = compare()
         if all(self._shapes.is_neutral(text, shape) for change in changes for text in _texts_in(change)):
@@ -98,17 +99,34 @@ class SimilarDestinations:
 def _texts_in(change: TrafficChange) -> Iterator[str]:
     yield from (assumption.text for assumption, _answer in change.who.assumptions)
     for outcome in (*change.before, *change.after):
-        yield from (outcome.new_source, outcome.new_source_of_itself)
+        yield from (source for source in (outcome.new_source, outcome.new_source_of_itself) if not _address_of(source))
 
 
-def _moved(change: TrafficChange, new_borders: Mapping[int, int], rule: str) -> TrafficChange:
+def _address_of(new_source: str) -> Ranges:
+    """Return the address if a new source is nothing else, as that of a pod which reaches its own floating IP."""
+    try:
+        return single(address_number(new_source))
+    except OSError:
+        return ()
+
+
+def _moved(change: TrafficChange, new_borders: Mapping[int, int], rule: str,
+           address_text: Callable[[int], str]) -> TrafficChange:
     """Return the same change with other addresses."""
     def moved(addresses: Ranges) -> Ranges:
         return tuple(new_borders.get(border, border) for border in addresses)
 
+    def moved_source(text: str) -> str:
+        address = _address_of(text)
+        return text if moved(address) == address else address_text(moved(address)[0])
+
+    def moved_outcome(outcome: Outcome) -> Outcome:
+        return outcome._replace(address=moved(outcome.address), new_source=moved_source(outcome.new_source),
+                                new_source_of_itself=moved_source(outcome.new_source_of_itself))
+
     packets = change.who.packets
     packets = packets._replace(source=moved(packets.source), destination=moved(packets.destination))
-    before, after = ({outcome._replace(address=moved(outcome.address)): share for outcome, share in shares.items()}
+    before, after = ({moved_outcome(outcome): share for outcome, share in shares.items()}
                      for shares in (change.before, change.after))
     return change._replace(rule=rule, who=change.who._replace(packets=packets), before=before, after=after)
 

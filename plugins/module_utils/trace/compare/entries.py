@@ -9,41 +9,40 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from ..model.ranges import Ranges, intersect, subtract, union
-from .address_names import AddressName
+from .address_names import AddressName, NameIndex
 from .destinations import is_translated
 from .difference import TrafficChange
 from .effects import OF_SOURCES, effects
 from .losses import Failure, LossJudge, Part
-from .traffic import RulesChange
 
 
-class _Changed(NamedTuple):
+class ChangedEntries(NamedTuple):
     """The entries that a change adds, removes or alters."""
 
-    floating_ips: Sequence[AddressName]
-    pools: Sequence[AddressName]
-    ranges: Sequence[AddressName]
+    floating_ips: NameIndex
+    pools: NameIndex
+    ranges: NameIndex
 
     @classmethod
-    def of(cls, names: Iterable[AddressName]) -> _Changed:
+    def of(cls, names: Iterable[AddressName]) -> ChangedEntries:
         """Return those among the names of a change."""
         changed = [name for name in names if name.changed_entry]
-        return cls([name for name in changed if name.is_floating_ip], [name for name in changed if name.is_inside],
-                   [name for name in changed if name.is_service_range])
+        return cls(NameIndex(name for name in changed if name.is_floating_ip),
+                   NameIndex(name for name in changed if name.is_inside),
+                   NameIndex(name for name in changed if name.is_service_range))
 
 
-def explaining_entries(changes: Sequence[TrafficChange], has_service: bool, lost: Sequence[Part], rules: RulesChange,
-                       judge: LossJudge) -> list[str]:
+def explaining_entries(changes: Sequence[TrafficChange], has_service: bool, lost: Sequence[Part],
+                       changed: ChangedEntries, judge: LossJudge) -> list[str]:
     """Return the entries that explain some changes; none unless they explain all of them.
 
     ``lost``: the connections that are lost. If there are any, the result has only the entries that cause that.
     """
-    changed = _Changed.of(rules.addresses.names)
     destinations = union(change.who.packets.destination for change in changes)
     if floating := _having(destinations, changed.floating_ips):
         return floating
     if lost:
-        ranges = [] if has_service or is_translated(changes[0]) else changed.ranges
+        ranges = NameIndex(()) if has_service or is_translated(changes[0]) else changed.ranges
         return _of_all([_causes(part, changed.pools, ranges, judge) for part in lost])
     if OF_SOURCES.issuperset(effects(changes[0].before, changes[0].after)) and (
             entries := _of_all([_of_new_source(change, changed.pools, changed.floating_ips) for change in changes])):
@@ -55,7 +54,7 @@ def _of_all(causes: Sequence[Sequence[str]]) -> list[str]:
     return sorted({entry for entries in causes for entry in entries}) if all(causes) else []
 
 
-def _causes(part: Part, pools: Sequence[AddressName], ranges: Sequence[AddressName], judge: LossJudge) -> list[str]:
+def _causes(part: Part, pools: NameIndex, ranges: NameIndex, judge: LossJudge) -> list[str]:
     if part.failure == Failure.STOPPED:
         return _having(part.hosts, ranges)
     if part.failure != Failure.UNMASQUERADED:
@@ -66,23 +65,21 @@ def _causes(part: Part, pools: Sequence[AddressName], ranges: Sequence[AddressNa
     return _touching(intersect(part.hosts, judge.pooled), pools)
 
 
-def _of_new_source(change: TrafficChange, pools: Sequence[AddressName],
-                   floating_ips: Sequence[AddressName]) -> list[str]:
+def _of_new_source(change: TrafficChange, pools: NameIndex, floating_ips: NameIndex) -> list[str]:
     """Return the changed pools that have all clients of a change, or else all its receivers.
 
     A pod that reaches itself gets its floating IP as the source, so for such connections these are the cause.
     """
     receivers = union(outcome.address or change.who.packets.destination for outcome in change.after)
-    if floating_ips and is_translated(change) and not subtract(change.who.packets.source, receivers):
-        return [name.changed_entry for name in floating_ips]
+    if floating_ips.all and is_translated(change) and not subtract(change.who.packets.source, receivers):
+        return [name.changed_entry for name in floating_ips.all]
     return _having(change.who.packets.source, pools) or _having(receivers, pools)
 
 
-def _having(addresses: Ranges, names: Iterable[AddressName]) -> list[str]:
+def _having(addresses: Ranges, names: NameIndex) -> list[str]:
     """Return the entries that have some of the addresses; none unless they have all of them together."""
-    touched = [name for name in names if intersect(addresses, name.addresses)]
-    return [] if subtract(addresses, union(name.addresses for name in touched)) else _touching(addresses, touched)
+    return [] if subtract(addresses, names.addresses) else _touching(addresses, names)
 
 
-def _touching(addresses: Ranges, names: Iterable[AddressName]) -> list[str]:
-    return sorted({name.changed_entry for name in names if intersect(addresses, name.addresses)})
+def _touching(addresses: Ranges, names: NameIndex) -> list[str]:
+    return sorted({name.changed_entry for name in names.touching(addresses)})

@@ -91,7 +91,8 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
     lost = [part for part, _from_node in content.failing if part.is_loss]
     optional = {"unused": row.place.is_unused, "floating_ip": content.floating_ip,
                 "only_from_node": all(change.from_node for change in changes),
-                "entries": explaining_entries(changes, bool(row.service), lost, rules, comparison.judge),
+                "entries": explaining_entries(changes, bool(row.service), lost, comparison.changed_entries,
+                                              comparison.judge),
                 "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
                 "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content),
                 **_hosts_in_range(content),
@@ -193,7 +194,7 @@ def _connections(row: Row, content: RowContent, wording: Wording) -> tuple[str, 
     source = describe_sources(rules.before, remote, from_node, rules.addresses.pods, wording)
     senders = ""
     if remote != complement(rules.before.local):
-        senders = describe_by_names(rules.before, remote, comparison.destinations.other_names, wording)
+        senders = describe_by_names(rules.before, remote, comparison.destinations.other_names.all, wording)
     if senders:
         source = f"{senders}, {THIS_NODE}" if from_node else senders
     protocol = describe_protocol(row.protocol)

@@ -21,6 +21,7 @@ from .classes import Outcome, Shares, differs_for_others
 from .destinations import Destinations, Place, is_translated
 from .difference import TrafficChange, compare_traffic
 from .effects import Effect, effects, result_of
+from .entries import ChangedEntries
 from .foreign_ports import ForeignPorts, TakenPort
 from .host_ports import displaced_parts
 from .interface_filter import FilterChange, on_exits
@@ -110,6 +111,11 @@ class FamilyComparison:
     def reasons(self) -> LossReasons:
         """The reasons of losses, which can be rules of any program."""
         return LossReasons(self.others.rules, self.service_of)
+
+    @cached_property
+    def changed_entries(self) -> ChangedEntries:
+        """The floating IPs, pools and blocked ranges that change."""
+        return ChangedEntries.of(self.rules.addresses.names)
 
     @cached_property
     def _filter(self) -> FilterChange:

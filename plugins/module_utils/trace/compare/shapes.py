@@ -89,7 +89,7 @@ class Shapes:
         order = tuple((bisect_left(borders, border), bisect_left(self._shared.borders, border),
                        bisect_right(self._shared.borders, border)) for border in all_borders)
         rules = tuple(pieces[::2]), tuple(numbers[word] for word in pieces[1::2]), kinds
-        return Shape((packets._replace(destination=()), rules, order), borders)
+        return Shape((packets._replace(source=(), destination=()), len(packets.source), rules, order), borders)
 
     def is_neutral(self, text: str, shape: Shape) -> bool:
         """Return whether a text in the result for a shape is also right for the others with its key."""

@@ -161,8 +161,8 @@ class IptablesTable:
         return None if found is None else address_number(found[1])
 
     def required_destination(self, rule: str) -> int | None:
-        """Return the single destination that a rule begins with."""
-        return self.destination(rule)
+        """Return the single destination that a rule begins with, also behind a source."""
+        return self.destination(rule.split(" ", 2)[-1] if rule.startswith("-s ") else rule)
 
     def new_destinations(self, rule: str) -> Iterable[int | None]:
         """Return the address that a rule translates to. None stands for several."""
