@@ -87,8 +87,8 @@ options:
     description:
       - Effects on new connections that a run must not have. For example, with V(losses) the task fails before it writes
         if connections would fail that could work before.
-      - By default, a task refuses only to take the address and port of Ansible's connection, and to block the pods.
-        A list replaces that default, and V([]) refuses nothing.
+      - By default, a task refuses only to take the address and port of Ansible's connection, and to block the pods,
+        a routed network or a host that connections use. A list replaces that default, and V([]) refuses nothing.
     type: list
     elements: str
     choices: [dropped, rejected, untranslated, unknown, unmasqueraded, unblocked, masqueraded, endpoints, affinity,
@@ -326,6 +326,15 @@ traffic:
         covered_hosts:
           description: The hosts in new pools that pods lose.
           type: list
+        routed_networks:
+          description: The networks with a route that a blocked range of Services cuts off.
+          type: str
+        tracked_hosts:
+          description: The other hosts in such a range that tracked connections use.
+          type: str
+        only_tracked:
+          description: Whether only these connections show the loss.
+          type: bool
         key_texts:
           description: The texts by which a plan identifies the change, for the fields in which they differ.
           type: dict

@@ -41,7 +41,7 @@ from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import with_surroundings
 from ..state_dir import StateDir
 from ..system.saved_firewall import saved_rule_warnings
-from ..trace.compare.traffic import RulesChange, TrafficEffects
+from ..trace.compare.traffic import TrafficEffects
 from ..trace.model.limits import MOST_DESTINATIONS
 from .internal_options import unpacked
 from .last_rules import offer_last_rules
@@ -210,7 +210,7 @@ def _entry_effects(module: str, result: RunResult, context: RunContext) -> dict[
     kind = _KINDS_OF_ENTRIES.get(module)
     if not (kind and result.plans) or context.options.saves or context.options.state != "present":
         return {}
-    from ..felix.effects.judge import node_effects
+    from ..felix.effects.judge import effects_of_kind
     from ..felix.effects.warnings import effect_warnings, effects_field
     from ..reconcile.whole_run import JointChange
     try:
@@ -223,8 +223,7 @@ def _entry_effects(module: str, result: RunResult, context: RunContext) -> dict[
     except NetfilterError as error:
         context.warnings.append(f"the effects of the entries are unknown: {error}")
         return {}
-    changes = [RulesChange(change.after, change.after) for change in joint.changes]
-    effects = [effect for effect in node_effects(context.node, changes).entries if effect.kind == kind]
+    effects = effects_of_kind(context.node, (change.after for change in joint.changes), kind)
     context.warnings += effect_warnings(effects)
     return {"entry_effects": effects_field(effects)}
 

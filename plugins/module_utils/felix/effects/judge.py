@@ -60,7 +60,14 @@ def node_effects(node: NodeState, changes: Sequence[RulesChange], sysctls: Seque
                        [stop for family in families for stop in family.stops_after])
 
 
-def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str]) -> NodeEffects:
+def effects_of_kind(node: NodeState, rules: Iterable[RuleSet], kind: EffectKind) -> list[EntryEffect]:
+    """Return the effects of one module's entries under the rules of each family, and trace nothing else."""
+    return [effect for family in rules for effect in _of_family(node, RulesChange(family, family), (), kind).entries
+            if effect.kind == kind]
+
+
+def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str],
+               only_kind: EffectKind | None = None) -> NodeEffects:
     entries = CalicoEntries({}, {}, {})
     try:
         entries = CalicoEntries.of(change.after)
@@ -70,14 +77,18 @@ def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str]) -> 
         before = after = _side(traced, traced.rules.after, entries)
         if traced.rules.before is not traced.rules.after:
             before = _side(traced, traced.rules.before, CalicoEntries.of(change.before), after)
-        effects = [*_of_networks(traced, before, after), *floating_ip_effects(
-            node, traced, entries, None if before is after else before.entries)]
-        stops = list(_pod_stops(traced, after))
+        effects = [] if only_kind == EffectKind.FLOATING_IP else list(_of_networks(traced, before, after))
+        if only_kind in (None, EffectKind.FLOATING_IP):
+            effects += floating_ip_effects(node, traced, entries, None if before is after else before.entries)
+        stops = [] if only_kind else list(_pod_stops(traced, after))
         return NodeEffects([_with_gaps(effect, traced) for effect in effects],
                            stops if before is after else list(_pod_stops(traced, before)), stops)
     except NetfilterError as error:
-        return NodeEffects([EntryEffect(kind, entry, change.after.family, EffectState.UNKNOWN, one_line(error))
-                            for kind, entry in entries.keys])
+        return _unknown(entries, change.after.family, one_line(error))
+
+
+def _unknown(entries: CalicoEntries, family: str, reason: str) -> NodeEffects:
+    return NodeEffects([EntryEffect(kind, entry, family, EffectState.UNKNOWN, reason) for kind, entry in entries.keys])
 
 
 def _side(traced: TracedNode, rules: RuleSet, entries: CalicoEntries, after: _Side | None = None) -> _Side:

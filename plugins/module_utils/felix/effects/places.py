@@ -19,8 +19,9 @@ would lose their address.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property, lru_cache, partial
+from zlib import crc32
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.backend import LEGACY_SUFFIX
@@ -175,16 +176,19 @@ class _ParentChain:
         return rules
 
     def _ways(self, place: int, connection: IntendedConnection, observer: Observer | None) -> list[GradedWay]:
+        return list(self._each_way(place, connection, observer))
+
+    def _each_way(self, place: int, connection: IntendedConnection, observer: Observer | None) -> Iterable[GradedWay]:
         if observer is None:
             return self._traces(place).ways(connection)
-        return list(graded_ways(self._traced, self._rules_with(place), connection, observer))
+        return graded_ways(self._traced, self._rules_with(place), connection, observer)
 
     def _any(self, test: Callable[[IntendedConnection, Observer | None], bool]) -> bool:
         return any(answer for _connection, answer in answers_by_class(self._connections, test))
 
     def is_traced(self, place: int) -> bool:
         """Return False if one of the connections is unknown, or if the node routes none of them."""
-        if self._any(lambda *traced: all(way.grade == WayGrade.UNKNOWN for way in self._ways(place, *traced))):
+        if self._any(lambda *traced: all(way.grade == WayGrade.UNKNOWN for way in self._each_way(place, *traced))):
             return False
         return self._any(lambda *traced: any(way.exchange.works or way.exchange.deciding_step.table
                                              for way in self._ways(place, *traced)))
@@ -208,12 +212,23 @@ class _ParentChain:
         if lowest == end:
             return end
 
-        def needed(connection: IntendedConnection, observer: Observer | None) -> int:
+        def needed(end: int, connection: IntendedConnection, observer: Observer | None) -> int:
             helped = self._helped(self._ways(end, connection, observer), lowest, connection, observer)
             places = [self._winner(way) for way in helped if not is_exception(self._traced, way)]
-            return min((place for place in places if place >= lowest), default=end)
+            return min((place for place in places if lowest <= place < end), default=end)
 
-        return min((place for _connection, place in answers_by_class(self._connections, needed)), default=end)
+        best = min((needed(end, connection, None) for connection in self._connections
+                    if connection.aim != Aim.REACHES_POD), default=end)
+        # Each pod can have its own rule, as with ipMasq. The pods whose rules are below the best place so far share
+        # one trace. In an order that is unrelated to that of the rules, this place changes only a few times.
+        to_pods = sorted((connection for connection in self._connections if connection.aim == Aim.REACHES_POD),
+                         key=lambda connection: crc32(connection.entry.encode()))
+        while best > lowest:
+            places = (place for _connection, place in answers_by_class(to_pods, partial(needed, best)))
+            if (higher := next((place for place in places if place < best), None)) is None:
+                break
+            best = higher
+        return best
 
     def _helped(self, ways: list[GradedWay], other: int, connection: IntendedConnection,
                 observer: Observer | None) -> Iterator[GradedWay]:

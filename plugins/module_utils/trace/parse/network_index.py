@@ -17,7 +17,8 @@ from ..model.values import network_ranges
 #: Fewer rules in a row are evaluated one by one.
 _SHORTEST_RUN = 16
 #: The first condition of a rule, in both syntaxes. Of source and destination, that is the destination.
-_first_network = re.compile(r"(?:(?:-s \S+ (?=-d))?-([sd])|ip6? ([sd])addr) ((?:[\d.]+|[0-9a-f:]+)(?:/[1-9]\d*)?) ").match
+_first_network = re.compile(r"(?:(?:-s \S+ (?=-d))?-([sd])|ip6? ([sd])addr) "
+                            r"((?:[\d.]+|[0-9a-f:]+)(?:/[1-9]\d*)?) ").match
 
 
 class _Run:
