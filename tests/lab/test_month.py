@@ -10,13 +10,14 @@ import os
 import pytest
 from lab.month.mistakes import MISTAKES
 from lab.month.month import Month
+from lab.month.outages import OUTAGES
 from lab.month.plain_month import PlainMonth, draw_days
 from lab.month.schedule import draw_nights
 from lab.readme_site import ReadmeSite
 
 _SEED = int(os.environ.get("NODENET_SEED") or 1)
 _NIGHTS = int(os.environ.get("NODENET_NIGHTS") or 3)
-_OUTAGES = int(os.environ.get("NODENET_OUTAGES") or _NIGHTS // 3)
+_OUTAGES = int(os.environ.get("NODENET_OUTAGES") or _NIGHTS * len(OUTAGES) // 30)
 
 
 @pytest.mark.timeout(900 + 300 * _NIGHTS)

@@ -19,6 +19,8 @@ from support.packets.traffic import request
 
 #: How long kube-proxy may need on a busy machine to follow the last change.
 _SETTLING_SECONDS = 60
+#: A port of the nodes that the outside must not reach, and one of the outside that pods must not reach.
+ADMIN_PORT, DATABASE_PORT = 9100, 5432
 
 
 class Connection(NamedTuple):
@@ -29,6 +31,11 @@ class Connection(NamedTuple):
     port: int
     #: Empty for a server that does not say its name.
     servers: Collection[str] = ()
+    is_forbidden: bool = False
+
+    def is_right(self, site: ReadmeSite) -> bool:
+        """Open it once, and return whether it does what it does in a healthy cluster."""
+        return self.works(site) != self.is_forbidden
 
     def works(self, site: ReadmeSite) -> bool:
         """Open it once."""
@@ -60,20 +67,34 @@ def to_floating_ip(address: str) -> Connection:
     return Connection("client", address, SERVER_PORT, [SMTP])
 
 
+def to_outside(number: int) -> Connection:
+    """From a pod to a host that has no route to pods, so that it can only answer a masqueraded connection."""
+    return Connection(f"pod{number}", OUTSIDE, SERVER_PORT, ["outside"])
+
+
+def to_admin_port(number: int) -> Connection:
+    """From outside to a closed port of a node."""
+    return Connection("client", node_address(number), ADMIN_PORT, is_forbidden=True)
+
+
+def to_database(number: int) -> Connection:
+    """From a pod to a server that no pod may use."""
+    return Connection(f"pod{number}", OUTSIDE, DATABASE_PORT, is_forbidden=True)
+
+
 def all_connections(pods: Workloads, floating_ips: Iterable[str]) -> Iterator[Connection]:
-    """Yield all that work in a healthy cluster."""
+    """Yield all that work in a healthy cluster, and the forbidden ones."""
     yield from itertools.starmap(to_web, itertools.product(NUMBERS, NUMBERS))
     yield from map(to_floating_ip, floating_ips)
     for number in NUMBERS:
         yield from (to_app(pods, number), to_host_port(number))
         yield Connection("client", node_address(number), APP_NODE_PORT, pods.app)
-        # That host has no route to pods, so it can only answer a masqueraded connection.
-        yield Connection(f"pod{number}", OUTSIDE, SERVER_PORT, ["outside"])
+        yield from (to_outside(number), to_admin_port(number), to_database(number))
 
 
 def failing(site: ReadmeSite, connections: Iterable[Connection]) -> list[Connection]:
-    """Return those that do not begin to work within the time limit."""
+    """Return those that do not become right within the time limit."""
     remaining, end = list(connections), time.monotonic() + _SETTLING_SECONDS
     while remaining and time.monotonic() < end:
-        remaining = [connection for connection in remaining if not connection.works(site)]
+        remaining = [connection for connection in remaining if not connection.is_right(site)]
     return remaining

@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from lab.cni import LabCni
 from lab.example import SITE
 from lab.month.connections import all_connections
+from lab.month.expectations import add_expectations
 from lab.month.faults import MonthFaults
 from lab.month.outages import OUTAGES, Outage
 from lab.month.schedule import Night, NightEvent
@@ -47,6 +48,7 @@ class Month(MonthFaults):
         self._seconds: dict[str, float] = {}
         for block in _blocks("Review and write", "file"):
             site.ctl.write(f"{SITE}/{block.argument}", block.text)
+        add_expectations(site)
         self._type(_RUN, ()).ok()
         self._seconds[_AUDIT] = self._seconds[_RUN]
         self._written = self._input_of_rules()
@@ -136,10 +138,10 @@ class Month(MonthFaults):
         self._check_connections("after the audit", audit)
 
     def _audit_outage(self, name: str, outage: Outage, events: Sequence[NightEvent]) -> None:
-        assert not outage.connection.works(self._site), f"{name} has broken nothing"
+        assert not outage.connection.is_right(self._site), f"{name} has broken nothing"
         self._site.exec("ctl", "rm", "-f", _REPORT)
         audit = self._type(_AUDIT, events)
-        assert not outage.connection.works(self._site), f"{name} has ended during the audit"
+        assert not outage.connection.is_right(self._site), f"{name} has ended during the audit"
         self._counts["audits with an outage"] += 1
         if not audit.code:
             self._fault(f"the audit has passed in spite of {name} on node{outage.number}", audit)

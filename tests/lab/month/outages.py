@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Faults that certainly break a connection. Each is a context manager that plants one, and repairs it at the end."""
+"""Faults that certainly break or open a connection. Each is a context manager that plants one, and then repairs it."""
 
 from __future__ import annotations
 
@@ -10,9 +10,20 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import NamedTuple
 
-from lab.month.connections import Connection, to_app, to_floating_ip, to_host_port, to_web
+from lab.month.connections import (
+    Connection,
+    to_admin_port,
+    to_app,
+    to_database,
+    to_floating_ip,
+    to_host_port,
+    to_outside,
+    to_web,
+)
+from lab.month.expectations import RULES, TABLE
 from lab.month.workloads import FLOATING_IP, HOST_PORT, SMTP, Workloads, other
-from lab.network import node_address, server_address
+from lab.network import OUTSIDE, node_address, server_address
+from lab.objects import SERVER_PORT
 from lab.readme_site import ReadmeSite
 
 
@@ -109,9 +120,7 @@ def bridge_unfiltered(site: ReadmeSite, _pods: Workloads, number: int) -> Iterat
 @contextmanager
 def endpoint_dropped(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
     """A table of nftables drops the forwarded packets to an endpoint."""
-    table = ("table inet firewall { chain forward { type filter hook forward priority 10; "
-             f"ip daddr {server_address(other(number))} drop; }}; }}")
-    with _changed(site, f"node{number}", f"nft '{table}'", "nft delete table inet firewall"):
+    with _with_rule(site, number, "forward priority 10", f"ip daddr {server_address(other(number))} drop"):
         yield Outage(number, to_web(number, other(number)), ("blocked",), "firewall")
 
 
@@ -124,7 +133,46 @@ def route_discards(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[
         yield Outage(number, to_web(number, other(number)), ("no-route", "no-peer-route"), network)
 
 
+def _with_rule(site: ReadmeSite, number: int, hook: str, rule: str) -> AbstractContextManager[None]:
+    table = f"table inet firewall {{ chain own {{ type filter hook {hook}; {rule}; }}; }}"
+    return _changed(site, f"node{number}", f"nft '{table}'", "nft delete table inet firewall")
+
+
+def _without_rule(site: ReadmeSite, number: int, chain: str) -> AbstractContextManager[None]:
+    return _changed(site, f"node{number}", f"nft flush chain {TABLE} {chain}",
+                    f"nft add rule {TABLE} {chain} {RULES[chain]}")
+
+
+@contextmanager
+def server_dropped(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """A firewall drops the packets to the server outside. Only an expectation says that pods need it."""
+    with _with_rule(site, number, "forward priority 10", f"ip daddr {OUTSIDE} tcp dport {SERVER_PORT} drop"):
+        yield Outage(number, to_outside(number), ("expectation-fails",), "firewall")
+
+
+@contextmanager
+def server_untracked(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """The packets to that server are not tracked, so nothing masquerades them."""
+    with _with_rule(site, number, "prerouting priority -300", f"ip daddr {OUTSIDE} tcp dport {SERVER_PORT} notrack"):
+        yield Outage(number, to_outside(number), ("expectation-fails",), "not masqueraded")
+
+
+@contextmanager
+def admin_port_opened(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """The rule that closes a port of the node is gone."""
+    with _without_rule(site, number, "input"):
+        yield Outage(number, to_admin_port(number), ("forbidden-open",), "expect:admin")
+
+
+@contextmanager
+def database_opened(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
+    """The rule that keeps pods from a server is gone."""
+    with _without_rule(site, number, "forward"):
+        yield Outage(number, to_database(number), ("forbidden-open",), "expect:database")
+
+
 OUTAGES: dict[str, Callable[[ReadmeSite, Workloads, int], AbstractContextManager[Outage]]] = {
     plant.__name__: plant for plant in (
         proxy_down, service_flushed, host_port_flushed, floating_ip_dropped, floating_ip_taken, floating_ip_dead,
-        forwarding_off, bridge_unfiltered, endpoint_dropped, route_discards)}
+        forwarding_off, bridge_unfiltered, endpoint_dropped, route_discards, server_dropped, server_untracked,
+        admin_port_opened, database_opened)}
