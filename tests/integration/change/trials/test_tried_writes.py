@@ -73,7 +73,7 @@ def test_a_trial_starts_in_a_pod_whose_connection_changes(tmp_path, is_built_in)
         node1.ip("addr", "add", blocked, "dev", "lo")
         site.options["calico_masq"]["nat_outgoing_address"] = blocked
         site.set([] if is_built_in else [{"from": "pods", "to": target(FAR[4], 5432)}], is_demanded=False)
-        assert is_undone(site, "role", "(shop/pod1|10.244.1.11) on node1 to .*:5432 worked before the write",
+        assert is_undone(site, "role", ":5432 worked before the write, and timed out after it",
                          "It works again", options=ONLY_NODE1)
 
 
