@@ -74,7 +74,7 @@ def test_a_trial_starts_in_a_pod_whose_connection_changes(tmp_path, is_built_in)
         site.options["calico_masq"]["nat_outgoing_address"] = blocked
         site.set([] if is_built_in else [{"from": "pods", "to": target(FAR[4], 5432)}], is_demanded=False)
         assert is_undone(site, "role", ":5432 worked before the write, and timed out after it",
-                         "It works again", options=ONLY_NODE1)
+                         "It works again" if is_built_in else "They work again", options=ONLY_NODE1)
 
 
 @pytest.mark.play
