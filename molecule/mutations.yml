@@ -209,8 +209,8 @@
 - what: A failed probe does not roll the node back
   scenario: commit_confirm
   file: plugins/plugin_utils/change/write/undo.py
-  old: "if member.may_be_armed else {})"
-  new: "if False else {})"
+  old: "if member.may_be_armed else {}, error)"
+  new: "if False else {}, error)"
 - what: The timer of a guard expires too late
   scenario: commit_confirm
   file: plugins/module_utils/agent/commit_confirm/timer.py
@@ -239,7 +239,7 @@
 - what: A rollback does not restore the rules
   scenario: node
   file: plugins/module_utils/agent/commit_confirm/rollback.py
-  old: "*guard.ROLLING_BACK)\n    restored = _restore(plan, log)"
+  old: "*guard.ROLLING_BACK)\n    restored = _restore(state_dir, plan, log)"
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: All nodes are in one batch
   scenario: fleet
@@ -330,7 +330,7 @@
   tests: tests/integration/change/guard/test_guard.py
   test: test_a_confirmed_run_can_still_be_rolled_back
   file: plugins/module_utils/agent/commit_confirm/rollback.py
-  old: "*guard.ROLLING_BACK)\n    restored = _restore(plan, log)"
+  old: "*guard.ROLLING_BACK)\n    restored = _restore(state_dir, plan, log)"
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: A confirmation discards the snapshot
   tests: tests/integration/change/guard/test_guard.py
@@ -342,8 +342,8 @@
   tests: tests/integration/change/window/test_fleet_apply.py
   test: test_a_failed_probe_rolls_the_node_back_and_stops_the_run
   file: plugins/plugin_utils/change/write/undo.py
-  old: "if member.may_be_armed else {})"
-  new: "if False else {})"
+  old: "if member.may_be_armed else {}, error)"
+  new: "if False else {}, error)"
 - what: The healer does not notice a flush
   tests: tests/integration/write/healing/test_heal.py
   test: test_heal_restores_what_was_flushed_and_keeps_foreign_rules
