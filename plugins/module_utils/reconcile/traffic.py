@@ -85,7 +85,8 @@ def tracked_hosts(rules: RuleSet, addresses: Ranges) -> Ranges:
     The receiver of a connection to a Service is its endpoint. Raises ``NetfilterError``.
     """
     local, hosts = rules.local, set[int]()
-    for path in working_paths(rules.family, time.monotonic() + _FLOW_SECONDS):
+    # Datagrams to an unused address have a flow, too. They circle between the node and its router.
+    for path in working_paths(rules.family, time.monotonic() + _FLOW_SECONDS, needs_reply=True):
         ends = [end for end in (path.client, path.receiver) if contains(addresses, end)]
         if ends and not contains(local, path.client) and not contains(local, path.receiver):
             hosts.update(ends)

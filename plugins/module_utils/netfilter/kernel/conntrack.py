@@ -115,9 +115,12 @@ class FlowPath(NamedTuple):
     receiver_port: int
 
 
-def working_paths(family: str, deadline: float) -> Iterator[FlowPath]:
-    """Yield the path of each flow that has worked. Raises ``FlowError``, also after a time of ``time.monotonic``."""
-    match_path = _path_pattern(family, with_client=True).match
+def working_paths(family: str, deadline: float, needs_reply: bool = False) -> Iterator[FlowPath]:
+    """Yield the path of each flow that has worked. Raises ``FlowError``, also after a time of ``time.monotonic``.
+
+    ``needs_reply``: leave out the UDP flows that nobody has answered.
+    """
+    match_path, required = _path_pattern(family, with_client=True).match, _SEEN_REPLY if needs_reply else 0
     try:
         with Netlink(NETLINK_NETFILTER) as link:
             for message in link.stream(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0)):
@@ -126,7 +129,7 @@ def working_paths(family: str, deadline: float) -> Iterator[FlowPath]:
                 match = match_path(message, _NFGENMSG.size)
                 *fields, status = ([int.from_bytes(group, "big") for group in match.groups()] if match
                                    else _unusual_path(family, message))
-                if fields and not _WORKS.get(fields[2], _SEEN_REPLY) & ~status:
+                if fields and not (_WORKS.get(fields[2], _SEEN_REPLY) | required) & ~status:
                     yield FlowPath._make(fields)
     except OSError as error:
         raise FlowError(f"the kernel's connection tracking table could not be read: {error}") from None

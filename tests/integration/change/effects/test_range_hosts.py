@@ -95,6 +95,8 @@ def test_routes_and_connections_of_services_are_no_loss(site, dataplane):
     site.connect("10.96.0.1", 80)
     with suppress(OSError):
         site.connect("10.96.0.99", 80)
+    with site.pod.new_socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
+        client.sendto(b"x", ("10.96.0.99", 53))
     assert not site.losses()
     assert not site.refusal_of_task()
 
