@@ -5,14 +5,12 @@
 
 from __future__ import annotations
 
-import time
-from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables import write_back
 from ansible_collections.metal.nodenet.plugins.modules import service_loop_block
-from support.harness.waiting import wait_until
 from support.samples.guarded import run
 
 RANGE = "10.96.0.0/12"
@@ -30,7 +28,7 @@ def by_removal(agent):
 
 @pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("undo", [by_rollback, by_removal])
-def test_a_blocked_range_does_not_come_back(agent, undo):
+def test_a_blocked_range_does_not_come_back(agent, undo, monkeypatch, tmp_path):
     node = agent.node
     node.load("ipv4", KUBE_ROUTER)
     before = node.iptables("-S")
@@ -38,16 +36,15 @@ def test_a_blocked_range_does_not_come_back(agent, undo):
     run(agent, service_loop_block, cidrs=[RANGE])
     copy = node.exec(f"{node.tool('ipv4')}-save", "-t", "filter")
 
-    def end_sync():
-        wait_until(lambda: RANGE not in node.iptables("-S"), "the range is gone", 60)
-        # The first check of the write must not see the copy.
-        time.sleep(2)
-        node.exec(f"{node.tool('ipv4')}-restore", "-T", "filter", text=copy)
+    def end_sync(_seconds):
+        """The sync ends while the module waits for the first time. That runs in a fork of this process."""
+        if not (tmp_path / "synced").exists():
+            (tmp_path / "synced").touch()
+            assert RANGE not in node.iptables("-S")
+            node.exec(f"{node.tool('ipv4')}-restore", "-T", "filter", text=copy)
 
-    with ThreadPoolExecutor() as background:
-        sync = background.submit(end_sync)
-        messages = undo(agent)
-        sync.result()
+    monkeypatch.setattr(write_back, "time", SimpleNamespace(sleep=end_sync))
+    messages = undo(agent)
     assert node.iptables("-S") == before
     assert any("kube-router has written back" in message for message in messages)
 
