@@ -8,7 +8,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables import used_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables import unknown_variables, used_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import (
     warn_about_unknown,
 )
@@ -75,3 +75,11 @@ def test_a_use_through_a_variable_counts(warns, play, files, values):
     (LISTED, {"roles/own/templates/a.j2": f"{{# {USE} #}} {NAME} {{{{ {NAME}2 }}}}"})])
 def test_a_name_that_is_only_set_or_mentioned_gets_a_warning(warns, play, files):
     assert warns(play, files, unused=USE)
+
+
+@pytest.mark.parametrize("name", ["nodenet_overlaps", "nodenet_max_service_loss_percent"])
+def test_a_variable_that_is_gone_is_neither_ignored_nor_taken_for_a_misspelling(monkeypatch, name):
+    warnings = []
+    monkeypatch.setattr(unknown_variables, "show_warning", warnings.append)
+    warn_about_unknown({name: 20})
+    assert warnings == [f"{name} no longer exists, because a run refuses losses by their cause. Remove it"]

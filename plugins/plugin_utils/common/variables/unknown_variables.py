@@ -30,6 +30,9 @@ _OWN_SIMILARITY, _SIMILARITY = 0.7, 0.82
 #: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
 _INTERNAL = {"nodenet_inventory_cluster", "nodenet_results_dir", "nodenet_results_only", "nodenet_review_plan",
              "nodenet_write_run", "nodenet_write_hosts"}
+#: The refusal of losses by their cause has replaced these.
+_REPLACED = {"nodenet_max_service_loss_percent", "nodenet_overlaps", "nodenet_service_cidrs", "nodenet_node_networks",
+             "calico_nat_service_loop_block_strict"}
 
 
 def _documented(role: str) -> Iterator[str]:
@@ -42,7 +45,7 @@ def _documented(role: str) -> Iterator[str]:
 _PUBLIC = {*PLAYBOOK_VARIABLES, *map(prefix_of, CALICO_MODULES),
            *(name for module in MODULE_ORDER for name in role_variables(module).values()),
            *(name for role in ("node", "prerequisites", "persistence", "follow") for name in _documented(role))}
-_KNOWN = _PUBLIC | _INTERNAL
+_KNOWN = _PUBLIC | _INTERNAL | _REPLACED
 _ENDINGS = {prefix: sorted(name.removeprefix(prefix) for name in _PUBLIC if name.startswith(prefix))
             for prefix in PREFIXES}
 _without_separators = re.compile(r"[^a-z0-9]").sub
@@ -93,6 +96,8 @@ def describe_misspelled(name: str, meant: str) -> str:
 
 def warn_about_unknown(values: Mapping[str, Any]) -> None:
     """Print a warning for each misspelled variable of a task. Ansible prints equal warnings only once."""
+    for name in sorted(_REPLACED.intersection(values)):
+        show_warning(f"{name} no longer exists, because a run refuses losses by their cause. Remove it")
     for name, meant in without_used(dict(misspelled(values)), values).items():
         consequence = " Such a name stops a review or a write" if meant in PROTECTING else ""
         show_warning(describe_misspelled(name, meant) + consequence)
