@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import re
 import socket
 from contextlib import ExitStack
 from itertools import count
@@ -18,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
-from support.harness.fleet import TOP
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
 
@@ -194,8 +192,12 @@ def test_a_table_that_cannot_be_read_may_drop_a_new_endpoint(site, monkeypatch):
     assert "nft cannot list the table inet site" in site.text.partition("? pool")[0]
 
 
-def test_the_loss_in_the_readme(site):
+def test_a_new_endpoint_in_a_blocked_range_is_a_loss_in_use(site):
     site.write(ranges=["10.96.0.0/12"])
     assert all(site.connects(site.client, CLUSTER_IP, 80) for _number in range(3))
     site.review(ranges=["10.96.0.0/12"], pods=["10.100.0.10"])
-    assert site.lines == re.search(r"```text\n(LOSS[^`]*)", (TOP / "README.md").read_text())[1].splitlines()
+    assert site.lines == [
+        "LOSS  ~ Service default/web: endpoints 10.244.1.10 → 10.100.0.10  node1",
+        "          10.96.0.20:80, node port 30080 from pods, outside: connections are dropped by the blocked range "
+        "10.96.0.0/12",
+        "          in use: 3 connections from 10.244.1.5"]

@@ -76,6 +76,12 @@ def test_the_exit_codes_of_the_guide(tmp_path):
         assert site.review(node_refuse=["losses"]).failed("Losses are refused").code == 4
 
 
+def test_the_loss_in_the_readme_is_an_output_of_the_guide():
+    loss = re.search(r"```text\n(LOSS[^`]*)", (TOP / "README.md").read_text(encoding="utf-8"))[1]
+    outputs = blocks_of((TOP / "docs/guide/review.md").read_text(encoding="utf-8"))
+    assert any(loss in block.text for block in outputs if block.kind == "output")
+
+
 def test_each_page_with_marked_blocks_is_listed():
     marked = {path.name for path in (TOP / "docs").glob("*.md") if blocks_of(path.read_text(encoding="utf-8"))}
     assert marked == {*PAGES, *LAB_PAGES} - {"guide/recipes.md"}
