@@ -69,7 +69,7 @@ def _blocking_ranges(change: RulesChange, context: RunContext) -> Iterator[str]:
     for name, used in chain(_addresses_in_use(change.after, context, searched),
                             _other_hosts(change.after, context, list(new_ranges), searched)):
         if lost := intersect(searched, used):
-            text = next(text for text, addresses in new_ranges.items() if contains(addresses, lost[0]))
+            text = min(text for text, addresses in new_ranges.items() if contains(addresses, lost[0]))
             yield f"the range {text} would block the pods: it has {name.format(change.after.address_text(lost[0]))}"
             return
 
