@@ -21,6 +21,7 @@ import ansible.constants as C
 import yaml
 
 from ..change.judge.gate import REFUSING
+from ..change.report.containers import CONTAINER_GROUP
 from ..common.cluster.yaml_documents import yaml_problem
 from ..common.files import COLLECTION
 from .ansible_cfg import configured_paths
@@ -28,7 +29,6 @@ from .settings import ScenarioError, Settings
 
 CONTAINER_FILES = COLLECTION / "playbooks/molecule/containers"
 _READ_VARIABLES = str(CONTAINER_FILES / "read_variables.yml")
-_GROUP = "nodenet_molecule"
 _PLUGIN_FILES = (".nodenet.yml", ".nodenet.yaml")
 #: Ansible's other variables of the environment could name the user's caches, logs and inventories.
 _KEPT_ENVIRONMENT = ("ANSIBLE_VAULT_", "ANSIBLE_HOME", "ANSIBLE_FORCE_COLOR", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH",
@@ -49,8 +49,8 @@ _REPLACED: dict[str, Any] = {
     "prerequisites_br_netfilter": False,
     "nodenet_cluster_api": None, "nodenet_cluster_objects": None, "kube_nat_cluster": "{{ node_cluster }}",
     "calico_nat_cluster": "{{ node_cluster }}", "kube_nat_remote_src": False, "calico_nat_remote_src": False,
-    "nodenet_hosts": _GROUP, "nodenet_serial": "100%", "nodenet_plan": False, "nodenet_current_endpoints": False,
-    "nodenet_probes": [], "nodenet_probe_tasks": False,
+    "nodenet_hosts": CONTAINER_GROUP, "nodenet_serial": "100%", "nodenet_plan": False,
+    "nodenet_current_endpoints": False, "nodenet_probes": [], "nodenet_probe_tasks": False,
     "nodenet_commit_confirm": False, "nodenet_strict": False, "node_probe_expectations": False}
 #: Only the review has the user's values for these.
 _OF_VERDICT = (*REFUSING, "nodenet_accept", "node_accept")
@@ -117,7 +117,7 @@ def _users_command(settings: Settings, work: Path, containers: Mapping[str, str]
     # The user's own tasks can pass this to a module. As an extra variable, it also replaces each source of the roles.
     variables.update(node_cluster=settings.cluster)
     *command, playbook = isolated_playbook(settings.playbook, settings, work, containers, variables)
-    return [*command, f"--limit={_GROUP}", *(f"--tags={tag}" for tag in settings.tags),
+    return [*command, f"--limit={CONTAINER_GROUP}", *(f"--tags={tag}" for tag in settings.tags),
             *(f"--skip-tags={tag}" for tag in (*_NO_TEST_TAGS, *skip_tags, *settings.skip_tags)), playbook]
 
 
@@ -137,7 +137,7 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
                for position, source in enumerate(settings.inventory)]
     if settings.playbook and playbook != settings.playbook:
         sources.append(_variables_beside(Path(settings.playbook), folder / "playbook"))
-    sources.append(write_json(folder / "hosts.json", {_GROUP: {"hosts": dict.fromkeys(containers)}}))
+    sources.append(write_json(folder / "hosts.json", {CONTAINER_GROUP: {"hosts": dict.fromkeys(containers)}}))
     controller = {"molecule_connection": "local_offline" if settings.playbook else "local",
                   "molecule_python": sys.executable}
     replaced = dict(_REPLACED)
@@ -156,7 +156,7 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
 
 def _variables_beside(playbook: Path, mirror: Path) -> str:
     """Return an inventory source without hosts that has the ``group_vars`` and ``host_vars`` of a playbook."""
-    source = write_json(mirror / "hosts.json", {_GROUP: {"hosts": {}}})
+    source = write_json(mirror / "hosts.json", {CONTAINER_GROUP: {"hosts": {}}})
     for name in ("group_vars", "host_vars"):
         if (playbook.parent / name).is_dir():
             (mirror / name).symlink_to(playbook.parent / name)

@@ -14,6 +14,8 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 VARIABLE = "NODENET_CONTAINER_REVIEW"
+#: In a scenario, this group of the inventory has the hosts with a container. No other host can be read.
+CONTAINER_GROUP = "nodenet_molecule"
 
 
 class ContainerReview(NamedTuple):

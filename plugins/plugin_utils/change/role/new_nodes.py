@@ -35,6 +35,7 @@ from ..look.host_settings import HostSettings
 from ..look.host_steps import HostSteps
 from ..look.offers import NodeOffer, note_offer, noted_offer, noted_offers
 from ..records.store import marker_of
+from ..report.containers import CONTAINER_GROUP
 from .protections import free_strategy
 
 #: So many nodes that have had rules are enough. To find them, a run reads at most so many hosts, one after the other.
@@ -119,7 +120,7 @@ class _Cluster:
         if self._index.names and not self._missing_nodes:
             return []
         hosts = list(map(str, self._variables.raw["ansible_play_hosts_all"]))
-        if not self._offers:
+        if not self._offers and CONTAINER_GROUP not in self._variables.raw["groups"]:
             outside = sorted(set(map(str, self._variables.raw["groups"]["all"])).difference(hosts))
             hosts += list(filter(self._is_missing_node, outside)) or sorted(
                 hosts_beyond_limit(self._variables, self._task))
