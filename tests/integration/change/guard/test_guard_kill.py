@@ -97,7 +97,8 @@ def applied(agent: Agent) -> dict[str, bytes]:
 def assert_no_guard_files(agent: Agent) -> None:
     """The guard has left no file but its outcome."""
     assert {name for name in agent.files() if not name.startswith(("applied/", "previous/", "cache/"))} <= {
-        "guard/last.json", "guard/history.json", "guard/later.json", "guard/writes.json", "guard/places.json"}
+        "guard/last.json", "guard/history.json", "guard/later.json", "guard/writes.json", "guard/places.json",
+        "guard/notes.json"}
 
 
 @pytest.mark.slow
