@@ -55,9 +55,9 @@ argument_specs:
         default: true
       prerequisites_route_localnet:
         description:
-          - Whether to set C(net.ipv4.conf.all.route_localnet) to 1 while the service rules have node ports on localhost,
-            and the DROP that makes it safe. V(auto) does so if such node ports are set or detected. V(always) also does
-            so if they are only kube-proxy's default.
+          - Whether to set C(net.ipv4.conf.all.route_localnet) to 1 while the service rules have node ports on
+            localhost, and the DROP that makes it safe. V(auto) does so if such node ports are set or detected.
+            V(always) also does so if they are only kube-proxy's default.
         type: str
         choices: [auto, always, never]
         default: auto
