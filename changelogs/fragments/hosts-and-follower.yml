@@ -10,10 +10,10 @@ breaking_changes:
     ``metal.nodenet.follow``. Both delete the copies. Then replace the credentials of that kubeconfig, because root on
     each node could read them.
   - >-
-    All (can change rules) - If the export has Nodes, a host that is none of them gets no rules, sysctls, packages, units
-    or follower. Its result is ``skipped``, and a run fails if it skips all its hosts. For a node that has not joined
-    yet, write out its name in ``node_name``; the template ``{{ inventory_hostname }}`` is not enough. A module's own
-    task needs any ``node_name``. Clean a host that has got rules by mistake with ``metal.nodenet.remove``.
+    All (can change rules) - If the export has Nodes, a host that is none of them gets no rules, sysctls, packages,
+    units or follower. Its result is ``skipped``, and a run fails if it skips all its hosts. For a node that has not
+    joined yet, write out its name in ``node_name``; the template ``{{ inventory_hostname }}`` is not enough. A module's
+    own task needs any ``node_name``. Clean a host that has got rules by mistake with ``metal.nodenet.remove``.
     ``nodenet_strict`` no longer refuses a run because of such a host.
   - >-
     All (can change rules) - A host whose names fit no Node is now the Node whose main address one of its interfaces
