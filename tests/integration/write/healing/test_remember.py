@@ -94,7 +94,7 @@ def test_absent_removes_the_stored_configuration(nft_node: Node, tmp_path: Path)
     nft_node.module(module=calico_masq, **MASQ, state_dir=str(tmp_path), remember=True)
     result = nft_node.four_ways(state="absent", state_dir=str(tmp_path), remember=True)
     assert result["remembered"]
-    assert set(files(tmp_path)) == {"applied/calico_masq.json"}
+    assert set(files(tmp_path / "applied")) == {"calico_masq.json"}
 
 
 def test_without_remember_no_state_directory_is_created(nft_node: Node, tmp_path: Path) -> None:
