@@ -36,6 +36,8 @@ def _has_other_source(_attempt, old, new):
 #: What a connection must do, given its arrivals before and after, by the words of a harmless line.
 #: None: it has a condition, or no connection can show it: a Service has one endpoint, and some ports have no server.
 _EFFECTS = {
+    # The sources of a new node's options.
+    "^(by default|from [^:]+): ": None,
     "depends on|does not contact|keep their endpoint|health checks|no longer count as the outside|contains": None,
     "without endpoints|: removed|instead of|no longer blocked|unused addresses and ports are|connections are "
     "(dropped|rejected)|no longer reach|node ports close": _fails,
