@@ -27,8 +27,9 @@ class Site:
                            persistence_units="never", ansible_become=False, node_name="{{ inventory_hostname }}")
         self.fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
         for name, host in nodes.items():
-            assert host.module(cluster=str(folder / "cluster.json"), remote_src=True, node_name=name, remember=True,
-                               state_dir=str(self.fleet.state_dir(name)))["changed"]
+            # The release cannot read a configuration that today's module has stored.
+            assert host.module(cluster=str(folder / "cluster.json"), remote_src=True, node_name=name,
+                               remember=not release, state_dir=str(self.fleet.state_dir(name)))["changed"]
 
     def run(self, playbook, *options):
         if not isinstance(playbook, str):
