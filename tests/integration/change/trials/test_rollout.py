@@ -69,7 +69,7 @@ def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_res
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
     assert run.flat.count("no systemd units are installed") == 1 and "no such pod" not in after_recap(run)
     assert "no such pod with IPv4" in (folder / "reports/result.md").read_text()
-    assert re.search(r"changed \S+ kube_nat_chains; .*node agent.* 3 nodes: 3 changed 1 expectation: 1 tried",
+    assert re.search(r"changed \S+ kube_nat_chains; .*node agent.* 3 nodes: 3 changed .*1 expectation: 1 tried",
                      after_recap(run)), run.text
     result = site.fleet.read("reports/result.json")
     assert f"metal.nodenet.rollback -e nodenet_rollback_run={result['run_ids'][0]}" in after_recap(run)
