@@ -16,6 +16,7 @@
   loop_control:
     loop_var: fleet_item
   run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
+  # A host without an offer is passed to the look of the new node as unread.
   ignore_errors: true  # noqa: ignore-errors
   ignore_unreachable: true
 
