@@ -67,17 +67,21 @@ def _with_losses_by_host(old: Content) -> Content:
 #: Version 8 can have inline data beside a cluster file. An older agent would restore the entries of that file.
 #: Version 9 can have mappings without ``internal``, with ``named_pods``, and mappings with ``is_named``.
 #: Version 10 lacks the option ``strict``, and has more origins of options.
+#: Version 11 adds the module ``egress_nat``, the keys ``announce``, ``outgoing`` and ``ports`` of mappings, the option
+#: ``pod_networks``, and the markers for the table ``nodenet``. An older agent would open all ports of a mapping.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
-    lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old))])
+    lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old)), dict])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
 #: Version 6 adds ``taken_over``. With an older file, the rollback of a handover restores the endpoints of its time.
 #: Version 7 lets a member of a set end with ``nomatch``.
+#: Version 8 adds the tables ``nodenet``, which no earlier release has written, and the pods of their egress entries.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
-    lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict])
+    lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict,
+    lambda old: {**old, "nodenet": {"ipv4": None, "ipv6": None}, "pods": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: Only the agent that has armed a guard reads it, so it is not among ``AGENT_FORMATS``.
@@ -101,7 +105,8 @@ CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 CLUSTER_STAMPS = Format("stamps of cluster files")
 #: Version 3 adds ``conntrack``, and timeouts can be ``auto``.
 FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options, lambda old: {"conntrack": {}, **old}])
-FOLLOWED_OBJECTS = Format("followed objects")
+#: Version 2 adds the UID to the Pods of the node. In older files it is unknown.
+FOLLOWED_OBJECTS = Format("followed objects", [dict])
 #: Files in /run. Version 2 adds ``untranslated`` to the selectors of flows, and the origins of options.
 RUNTIME_RECORD = Format("runtime record", [dict])
 #: Snapshots on the controller, and their copies on nodes. Each version only adds kinds and fields.
