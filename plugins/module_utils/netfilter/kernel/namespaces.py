@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import ctypes
+import errno
 import glob
 import os
 import re
@@ -100,7 +101,9 @@ def pod_uid(pid: str) -> str:
 
 
 def _enter(namespace: int) -> None:
-    if ctypes.CDLL(None, use_errno=True).setns(namespace, 0):
+    setns = ctypes.CDLL(None, use_errno=True).setns
+    # The unit of the follower has RestrictNamespaces, with which systemd refuses a call that names no type.
+    if setns(namespace, _CLONE_NEWNET) and (ctypes.get_errno() != errno.EINVAL or setns(namespace, 0)):
         raise OSError(ctypes.get_errno(), f"a namespace cannot be entered: {os.strerror(ctypes.get_errno())}")
 
 
