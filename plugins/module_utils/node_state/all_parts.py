@@ -10,6 +10,7 @@ from typing import Any
 from .part import Part
 from .parts import (
     addresses,
+    announcements,
     flows,
     follower,
     health_checks,
@@ -39,6 +40,7 @@ PARTS: tuple[Part[Any], ...] = (
     network.NETWORK,
     neighbours.NEIGHBOURS,
     neighbours.FDB,
+    announcements.ANNOUNCEMENTS,
     wireguard.WIREGUARD_DEVICES,
     host.LEGACY_TABLES,
     *flows.UDP_FLOWS.values(),

@@ -26,6 +26,8 @@ PAIRS = ("veth", "netkit")
 #: Kinds of links that CNIs use to reach the pods of other nodes.
 OVERLAYS = ("vxlan", "geneve", "ipip", "ip6tnl", "gre", "wireguard")
 LOCAL_TABLE, MAIN_TABLE = 255, 254
+#: The protocol of the routes and proxy entries in ``announcements.py``. No routing daemon has registered it.
+OWN_PROTOCOL = 157
 
 
 class Link(NamedTuple):

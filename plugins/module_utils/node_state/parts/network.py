@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ...netfilter.kernel.routes import LINK_SYSCTLS, Link, Route
+from ...netfilter.kernel.routes import LINK_SYSCTLS, LOCAL_TABLE, OWN_PROTOCOL, Link, Route
 from ...netfilter.kernel.rtnetlink import read_network
 from ..part import Part
 from .sysctls import read_sysctl
@@ -42,12 +42,18 @@ def _from_json(network: Mapping[str, Any]) -> Network:
     if not network:
         return Network()
     return Network({name: _link(Link(*row)) for name, row in network["links"].items()},
-                   {family: [_route(Route(*row)) for row in rows] for family, rows in network["routes"].items()},
+                   {family: _routes(rows) for family, rows in network["routes"].items()},
                    network["rules"], network["sysctls"], network.get("notes", {}))
 
 
 def _link(link: Link) -> Link:
     return link._replace(calls_netfilter=tuple(link.calls_netfilter), others=tuple(link.others))
+
+
+def _routes(rows: Sequence[Sequence[Any]]) -> list[Route]:
+    """Leave out the routes of announcements. Their packets are translated or dropped, so none follows them."""
+    routes = (_route(Route(*row)) for row in rows)
+    return [route for route in routes if route.protocol != OWN_PROTOCOL or route.table != LOCAL_TABLE]
 
 
 def _route(route: Route) -> Route:

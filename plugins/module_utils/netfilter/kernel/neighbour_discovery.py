@@ -1,0 +1,152 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Sends ARP and neighbour discovery on a link: tells the neighbours about an address, and asks who answers for one."""
+
+from __future__ import annotations
+
+import select
+import socket
+import struct
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
+from typing import NamedTuple
+
+from ..errors import NetfilterError
+
+_ETH_P_ARP, _BROADCAST = 0x0806, b"\xff" * 6
+#: Kinds and lengths of the addresses, the operation, and MAC and address of sender and target.
+_ARP = struct.Struct("!6sH6s4s6s4s")
+_ETHERNET_AND_IPV4, _REQUEST, _REPLY = bytes.fromhex("000108000604"), 1, 2
+#: Type, flags and target. The kernel computes the checksum.
+_DISCOVERY = struct.Struct("!B3xB3x16s")
+_SOLICITATION, _ADVERTISEMENT, _OVERRIDE = 135, 136, 0x20
+#: The options with the MAC of the sender and of the target, each with its length.
+_SOURCE_MAC, _TARGET_MAC = b"\x01\x01", b"\x02\x01"
+_ALL_NODES, _SOLICITED_NODES = "ff02::1", socket.inet_pton(socket.AF_INET6, "ff02::1:ff00:0")[:13]
+_ICMP6_FILTER = 1
+#: A packet can get lost, and Linux delays the answers of a proxy by up to 0.8 seconds.
+_ROUNDS, _ROUND_SECONDS = 3, 0.3
+
+
+class LinkAddress(NamedTuple):
+    """An address, and the node's place on the link that leads to it."""
+
+    address: str
+    link: str
+    #: Those of the node on this link. ``source`` is needed only for IPv4.
+    mac: str
+    source: str = ""
+
+
+def tell_neighbours(place: LinkAddress) -> None:
+    """Make the neighbours replace the MAC that they have for an address by the node's. Raises ``NetfilterError``."""
+    mac = _packed_mac(place.mac)
+    try:
+        with _open(place.link, ":" in place.address) as sender:
+            if ":" in place.address:
+                target = socket.inet_pton(socket.AF_INET6, place.address)
+                packets = [_DISCOVERY.pack(_ADVERTISEMENT, _OVERRIDE, target) + _TARGET_MAC + mac] * 2
+            else:
+                target = socket.inet_aton(place.address)
+                # Some devices accept only a request, and others only a reply.
+                packets = [_ARP.pack(_ETHERNET_AND_IPV4, _REQUEST, mac, target, bytes(6), target),
+                           _ARP.pack(_ETHERNET_AND_IPV4, _REPLY, mac, target, mac, target)]
+            for packet in packets:
+                _send(sender, place.link, packet, _ALL_NODES)
+    except OSError as error:
+        raise NetfilterError(f"the neighbours on {place.link} were not told about {place.address}: {error}") from None
+
+
+def who_answers(places: Sequence[LinkAddress], needs_all: bool = True) -> dict[str, list[str]]:
+    """Return the MACs of the other machines that answer for each address. Raises ``NetfilterError``.
+
+    That takes a second, however many addresses there are. Without ``needs_all``, it ends when each has one answer.
+    """
+    answers: dict[str, set[str]] = {place.address: set() for place in places}
+    own_macs = {place.mac for place in places}
+    try:
+        with ExitStack() as cleanup:
+            sockets = {key: cleanup.enter_context(_open(*key))
+                       for key in {(place.link, ":" in place.address) for place in places}}
+            for _round in range(_ROUNDS if places else 0):
+                for place in places:
+                    _ask(sockets[place.link, ":" in place.address], place)
+                for address, mac in _answers(list(sockets.values())):
+                    if address in answers and mac not in own_macs:
+                        answers[address].add(mac)
+                    if not needs_all and all(answers.values()):
+                        return {address: sorted(macs) for address, macs in answers.items()}
+    except OSError as error:
+        raise NetfilterError(f"the node could not ask who answers for {', '.join(answers)}: {error}") from None
+    return {address: sorted(macs) for address, macs in answers.items()}
+
+
+def _ask(sender: socket.socket, place: LinkAddress) -> None:
+    mac = _packed_mac(place.mac)
+    if ":" in place.address:
+        target = socket.inet_pton(socket.AF_INET6, place.address)
+        _send(sender, place.link, _DISCOVERY.pack(_SOLICITATION, 0, target) + _SOURCE_MAC + mac,
+              socket.inet_ntop(socket.AF_INET6, _SOLICITED_NODES + target[13:]))
+    else:
+        # A proxy does not answer the probe for duplicates, whose source is 0.0.0.0.
+        _send(sender, place.link, _ARP.pack(_ETHERNET_AND_IPV4, _REQUEST, mac, socket.inet_aton(place.source), bytes(6),
+                                            socket.inet_aton(place.address)))
+
+
+def _answers(sockets: Sequence[socket.socket]) -> Iterator[tuple[str, str]]:
+    """Yield address and MAC of each answer that arrives in one round."""
+    by_number, poll = {receiver.fileno(): receiver for receiver in sockets}, select.poll()
+    for number in by_number:
+        poll.register(number, select.POLLIN)
+    deadline = time.monotonic() + _ROUND_SECONDS
+    while (remaining := deadline - time.monotonic()) > 0:
+        for number, _event in poll.poll(remaining * 1000):
+            packet = by_number[number].recv(1500)
+            yield from _advertised(packet) if by_number[number].family == socket.AF_INET6 else _replied(packet)
+
+
+def _replied(packet: bytes) -> Iterator[tuple[str, str]]:
+    if len(packet) >= _ARP.size:
+        kinds, operation, mac, address = _ARP.unpack_from(packet)[:4]
+        if (kinds, operation) == (_ETHERNET_AND_IPV4, _REPLY):
+            yield socket.inet_ntoa(address), mac.hex(":")
+
+
+def _advertised(packet: bytes) -> Iterator[tuple[str, str]]:
+    """An answer to a multicast solicitation always has the option with the MAC."""
+    options = packet[_DISCOVERY.size:]
+    while len(options) >= 8 and options[1] and packet[0] == _ADVERTISEMENT:
+        if options.startswith(_TARGET_MAC):
+            yield socket.inet_ntop(socket.AF_INET6, _DISCOVERY.unpack_from(packet)[2]), options[2:8].hex(":")
+        options = options[8 * options[1]:]
+
+
+def _open(link: str, is_ipv6: bool) -> socket.socket:
+    with ExitStack() as on_error:
+        if is_ipv6:
+            opened = on_error.enter_context(socket.socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6))
+            opened.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.encode())
+            opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
+            opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
+            blocked = [0xFFFFFFFF] * 8
+            blocked[_ADVERTISEMENT // 32] ^= 1 << _ADVERTISEMENT % 32
+            opened.setsockopt(socket.IPPROTO_ICMPV6, _ICMP6_FILTER, struct.pack("=8I", *blocked))
+        else:
+            opened = on_error.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, 0))
+            opened.bind((link, _ETH_P_ARP))
+        opened.settimeout(_ROUND_SECONDS)
+        on_error.pop_all()
+    return opened
+
+
+def _send(sender: socket.socket, link: str, packet: bytes, group: str = "") -> None:
+    if sender.family == socket.AF_INET6:
+        sender.sendto(packet, (group, 0, 0, socket.if_nametoindex(link)))
+    else:
+        sender.sendto(packet, (link, _ETH_P_ARP, 0, 0, _BROADCAST))
+
+
+def _packed_mac(mac: str) -> bytes:
+    return bytes.fromhex(mac.replace(":", ""))

@@ -1,0 +1,209 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The plan that makes a node answer ARP and neighbour discovery for exactly the desired addresses."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from ...netfilter.diff_entry import DiffEntry, Section
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.announcements import PROXY_NDP, Announcement, add_announcement, delete_announcement
+from ...netfilter.kernel.neighbour_discovery import LinkAddress, tell_neighbours, who_answers
+from ...netfilter.model import FAMILIES, IPV6
+from ...node_state.from_kernel import KernelState
+from ...node_state.parts.announcements import ANNOUNCEMENTS, place_towards
+from ...node_state.parts.network import NETWORK
+from ...node_state.parts.sysctls import read_sysctl
+from ...node_state.state import NodeState
+from ...runtime_files import read_runtime_file, write_runtime_file
+from ..failure import Undo
+
+#: The key of the announced addresses among the markers.
+MARKER = "announced"
+#: A runtime file with the values that sysctls had before the first announcement.
+_OLD_SYSCTLS = "announcement-sysctls"
+_LABEL = "announcements"
+
+
+def has_announcements(node: NodeState) -> bool:
+    """Return whether a node is known to announce any address, or to have a rest of that."""
+    return bool(node.read(ANNOUNCEMENTS))
+
+
+def missing_announcements(addresses: Sequence[str]) -> list[str]:
+    """Return a description of each address of a marker that this node does not announce on the right link."""
+    plan = AnnouncementPlan(KernelState(), addresses, FAMILIES, lambda _warning: None)
+    return [f"announcement of {address}" for address in plan.missing]
+
+
+class AnnouncementPlan:
+    """What a run changes about announcements. It is empty for a node whose announcements are unknown."""
+
+    def __init__(self, node: NodeState, addresses: Iterable[str], families: Sequence[str],
+                 warn: Callable[[str], None] | None, gives_way: bool = False) -> None:
+        """``addresses``: the desired ones. Announcements of other ``families`` stay.
+
+        ``warn``: the node agent leaves out an address that it cannot announce now. Without it, that raises
+        ``NetfilterError``. ``gives_way``: it also does not begin to announce one for which another machine answers.
+        """
+        self._node, self._warn = node, warn
+        self._addresses = sorted({address for address in addresses if Announcement(address, "").family in families})
+        self._current = [announcement for announcement in node.read(ANNOUNCEMENTS) if announcement.family in families]
+        is_known = bool(self._addresses) and node.has(ANNOUNCEMENTS) and node.has(NETWORK)
+        places = list(filter(None, map(self._place, self._addresses))) if is_known else []
+        #: The addresses for which the node begins to answer.
+        self.beginning = [place for place in places if _announcement(place) not in self._current]
+        #: Those for which it should answer, and does not.
+        self.missing = sorted({*self._addresses} - {place.address for place in places if place not in self.beginning})
+        if gives_way and self.beginning and node.is_live:
+            taken = self._taken()
+            places = [place for place in places if place.address not in taken]
+            self.beginning = [place for place in self.beginning if place.address not in taken]
+        self._desired = list(map(_announcement, places))
+        self._ending = [announcement for announcement in self._current if announcement not in self._desired]
+
+    def _place(self, address: str) -> LinkAddress | None:
+        network = self._node.read(NETWORK)
+        own_links = [name for name, link in network.links.items()
+                     if any(text.partition("/")[0] == address for text in link.addresses)]
+        if own_links:
+            self._refuse(f"{address} cannot be announced, because the node has this address on {own_links[0]}, where "
+                         "its own programs can be reached. Remove the address from that link, or announce from the "
+                         "mapping")
+            return None
+        place = place_towards(network, address)
+        if place is None:
+            self._refuse(f"{address} cannot be announced, because no Ethernet link of the node has a route to it")
+        return place
+
+    def _taken(self) -> set[str]:
+        """Return the addresses for which another machine answers, or may answer."""
+        unasked = [place for place in self.beginning if self._node.read(NETWORK).links[place.link].is_down]
+        for place in unasked:
+            self._refuse(f"{place.address} is not announced yet, because {place.link} is down")
+        try:
+            answers = who_answers([place for place in self.beginning if place not in unasked], needs_all=False)
+        except NetfilterError as error:
+            self._refuse(str(error))
+            return {place.address for place in self.beginning}
+        for address, macs in answers.items():
+            if macs:
+                self._refuse(f"{address} is not announced while {', '.join(macs)} answers for it")
+        return {place.address for place in unasked} | {address for address, macs in answers.items() if macs}
+
+    def _refuse(self, reason: str) -> None:
+        if self._warn is None:
+            raise NetfilterError(reason)
+        self._warn(reason)
+
+    def __bool__(self) -> bool:
+        return bool(self.beginning or self._ending)
+
+    @property
+    def identity(self) -> list[list[str]]:
+        """The changes, for the hash of a plan; empty without any. Nodes with other names of links have the same."""
+        return [*(["withdraw", announcement.address] for announcement in self._ending),
+                *(["announce", place.address] for place in self.beginning)]
+
+    def diff(self) -> list[DiffEntry]:
+        """Return the changes as a diff."""
+        entries = []
+        for family in FAMILIES:
+            before, after = ([_line(announcement) for announcement in announcements if announcement.family == family]
+                             for announcements in (self._current, self._desired))
+            if before != after:
+                entries.append(DiffEntry(f"{family} {_LABEL}", [Section(_LABEL, before, after)], [_LABEL]))
+        return entries
+
+    def markers(self) -> dict[str, Any]:
+        """Return the desired addresses, also those that the node does not announce yet."""
+        return {MARKER: self._addresses} if self._addresses else {}
+
+    def withdraw(self, undos: list[Undo]) -> None:
+        """Stop answering for the addresses that the node gives up. Raises ``NetfilterError``."""
+        if not self._ending:
+            return
+        undos.append(Undo(_LABEL, self._undo_withdrawal))
+        kept = {announcement.address for announcement in self._desired if announcement in self._current}
+        for announcement in self._ending:
+            delete_announcement(announcement, keeps_route=announcement.address in kept)
+        _settle_sysctls()
+
+    def announce(self, undos: list[Undo]) -> None:
+        """Begin to answer for the new addresses, and tell the neighbours. Raises ``NetfilterError``."""
+        for place in self.beginning:
+            undos.append(Undo(_LABEL, partial(_undo_announcement, place)))
+            try:
+                add_announcement(_announcement(place))
+            except NetfilterError as error:
+                self._refuse(str(error))
+        if not self.beginning:
+            return
+        _settle_sysctls()
+        written = KernelState().read(ANNOUNCEMENTS)
+        for place in self.beginning:
+            try:
+                if _announcement(place) not in written:
+                    raise NetfilterError(f"the kernel does not answer for {place.address} on {place.link}. That needs "
+                                         f"Linux 5.0, and for IPv6 the right to set /proc/sys/{PROXY_NDP}")
+                tell_neighbours(place)
+            except NetfilterError as error:
+                self._refuse(str(error))
+
+    def _undo_withdrawal(self, _notes: list[str]) -> list[str]:
+        for announcement in self._ending:
+            add_announcement(announcement)
+        _settle_sysctls()
+        for address, link, _is_complete in self._ending:
+            if link:
+                with suppress(NetfilterError, KeyError):
+                    tell_neighbours(LinkAddress(address, link, self._node.read(NETWORK).links[link].mac))
+        return [_LABEL]
+
+
+def _undo_announcement(place: LinkAddress, _notes: list[str]) -> list[str]:
+    delete_announcement(_announcement(place))
+    _settle_sysctls()
+    return [_LABEL]
+
+
+def _announcement(place: LinkAddress) -> Announcement:
+    return Announcement(place.address, place.link)
+
+
+def _line(announcement: Announcement) -> str:
+    return f"answer for {announcement.address}" + (
+        f" on {announcement.link}" if announcement.is_complete else " (incomplete)")
+
+
+def _settle_sysctls() -> None:
+    """Set the sysctls that the node's announcements need, and give all others their old values back.
+
+    Without ``proxy_delay``, the first packet waits for up to 0.8 seconds. A value that somebody else has changed since
+    stays. Errors are ignored, because a container may be unable to set any.
+    """
+    needed = {}
+    for announcement in KernelState().read(ANNOUNCEMENTS):
+        if announcement.link:
+            needed[f"net/{announcement.family}/neigh/{announcement.link}/proxy_delay"] = "0"
+        if announcement.family == IPV6:
+            needed[PROXY_NDP] = "1"
+    old = dict(read_runtime_file(_OLD_SYSCTLS).get("values", {}))
+    for path in old.keys() - needed.keys():
+        value = old.pop(path)
+        if read_sysctl(path) == ("1" if path == PROXY_NDP else "0"):
+            _write_sysctl(path, value)
+    changes = {path: value for path, wanted in needed.items() if (value := read_sysctl(path)) not in ("", wanted)}
+    write_runtime_file(_OLD_SYSCTLS, {"values": {**old, **changes}} if old or changes else {})
+    for path in changes:
+        _write_sysctl(path, needed[path])
+
+
+def _write_sysctl(path: str, value: str) -> None:
+    with suppress(OSError), open(f"/proc/sys/{path}", "w", encoding="ascii") as file:
+        file.write(value)
