@@ -1,0 +1,75 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The collection's own table, for what Felix has no rules for. Pure functions.
+
+Two modules share it. Each owns the chains and sets whose names have its prefix. Their nat chains come before those of
+iptables and of other programs, whose priorities are -100 and 100. The first translation of a connection is final, so no
+rule of another program has to move.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from ..model import IPV4
+from .model import EMPTY_TABLE, NFT_FAMILIES, SET, NftChain, NftSet, NftTable
+from .spelling import address_set
+
+TABLE = "nodenet"
+FLOATING_IP_MODULE, EGRESS_MODULE = "floating_ip", "egress_nat"
+PREFIXES = {FLOATING_IP_MODULE: "fip-", EGRESS_MODULE: "egress"}
+#: The names of Felix's two chains end with these.
+FIP_DNAT, FIP_SNAT = "fip-dnat", "fip-snat"
+FIP_PREROUTING, FIP_OUTPUT, FIP_OUTGOING, FIP_FORWARD = "fip-prerouting", "fip-output", "fip-outgoing", "fip-forward"
+FIP_ANNOUNCED, FIP_NODES = "fip-announced", "fip-nodes"
+EGRESS, EGRESS_NODES = "egress", "egress-nodes"
+
+
+def part_of(table: NftTable | None, module: str) -> NftTable | None:
+    """Return the chains and sets of a module; None if it has none."""
+    whole, prefix = table or EMPTY_TABLE, PREFIXES[module]
+    part = NftTable({name: content for name, content in whole.sets.items() if name.startswith(prefix)},
+                    {name: chain for name, chain in whole.chains.items() if name.startswith(prefix)},
+                    whole.declaration)
+    return part if part.sets or part.chains else None
+
+
+def with_part(table: NftTable | None, module: str, part: NftTable | None) -> NftTable | None:
+    """Return a table in which a part replaces that of its module; None if nothing is left."""
+    whole, prefix, own = table or EMPTY_TABLE, PREFIXES[module], part or EMPTY_TABLE
+    sets = {name: content for name, content in whole.sets.items() if not name.startswith(prefix)}
+    chains = {name: chain for name, chain in whole.chains.items() if not name.startswith(prefix)}
+    if not (part or sets or chains):
+        return None
+    return NftTable({**sets, **own.sets}, {**chains, **own.chains}, own.declaration if part else whole.declaration,
+                    optional_chains=list(chains))
+
+
+def rules_of(table: NftTable | None, chain: str) -> Collection[str]:
+    """Return the rules of a chain; none if it does not exist."""
+    return (table or EMPTY_TABLE).chains.get(chain, NftChain()).rules
+
+
+def announced_in(table: NftTable | None) -> list[str]:
+    """Return the addresses for which the node must answer."""
+    addresses = (table or EMPTY_TABLE).sets.get(FIP_ANNOUNCED)
+    return sorted(addresses.elements) if addresses else []
+
+
+def base_chain(kind: str, hook: str, priority: int, rules: Iterable[str]) -> NftChain:
+    """Return a chain with a hook."""
+    return NftChain([f"type {kind} hook {hook} priority {priority}; policy accept;"], list(rules))
+
+
+def set_of_addresses(family: str, addresses: Iterable[str]) -> NftSet:
+    """Return a named set of single addresses."""
+    return NftSet(SET, ["type ipv4_addr" if family == IPV4 else "type ipv6_addr"], dict.fromkeys(sorted(addresses), ""))
+
+
+def inner_connections(family: str, pod_networks: Collection[str]) -> list[str]:
+    """Return the rules that leave the connections to Services, with kube-proxy's mark, and to pods as they are."""
+    rules = ["ct status dnat return", "meta mark & 0x00004000 == 0x00004000 return"]
+    if pod_networks:
+        rules.append(f"{NFT_FAMILIES[family]} daddr {address_set(pod_networks)} return")
+    return rules
