@@ -44,7 +44,7 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = (),
     if not node.has(NETWORK) and not native:
         node.tools(family)
     of_iptables = read_node_rules(node, family)
-    tables: dict[str, Table | NftTable] = dict(of_iptables.tables)
+    tables: dict[str, Table | NftTable] = dict(of_iptables.iptables)
     notes = []
     for kind, name in native:
         try:

@@ -11,6 +11,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import OVERLAYS, Link, Route
 from ..netfilter.model import IPV4
 from ..netfilter.nftables.model import NFT_FAMILIES
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.state import NodeState
 from ..trace.compare.pools import CALICO_TABLE
@@ -47,6 +48,8 @@ class FamilyRules:
         assumed = _without_link(pods, rules.routing)
         self.routing = rules.routing = Routing(_after_preparation(network, family, (), assumed), family)
         planned = {*sides[1].tables, f"{NFT_FAMILIES[family]} {CALICO_TABLE}"}
+        if any(OWN_TABLE in side.tables for side in sides):
+            planned.add(f"{NFT_FAMILIES[family]} {OWN_TABLE}")
         foreign = {name: table for name, table in rules.tables.items() if name not in planned}
         self.before = self.after = rules.with_tables({**foreign, **sides[0].tables}, sides[0].find_set)
         sets_sysctls = _is_any_off(network, sysctls)

@@ -14,6 +14,7 @@ from ..netfilter.kernel.backend import merge_backends
 from ..netfilter.kernel.iptables import NFT
 from ..netfilter.model import Tables
 from ..netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.nftables.spelling import without_counts
 from ..node_state.state import NodeState
 from ..trace.evaluate.rule_set import RuleSet
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
 
 def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ()) -> RuleSet:
-    """Return the iptables rules of all programs; none on a node without iptables. Raises ``NetfilterError``."""
+    """Return the iptables rules of all programs, and the collection's own table. Raises ``NetfilterError``."""
     try:
         tables: Tables = merge_backends(node.dumps(family))
         native = native_parts(node, family)
@@ -32,7 +33,8 @@ def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ())
         if not error.missing:
             raise
         tables, native = {}, {}
-    return RuleSet(family, tables, Addresses.of_node(node, family, addresses), node.find_set, native=native)
+    return RuleSet(family, {**tables, **nftables_tables(node, family, [OWN_TABLE])},
+                   Addresses.of_node(node, family, addresses), node.find_set, native=native)
 
 
 def nftables_tables(node: NodeState, family: str, names: Iterable[str]) -> dict[str, NftTable]:
@@ -70,11 +72,11 @@ def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, 
 
 
 def other_tables(node: NodeState, rules: RuleSet) -> dict[str, NftTable]:
-    """Return the nftables tables for IP that belong neither to iptables, nor to kube-proxy or Calico.
+    """Return the nftables tables for IP that belong neither to iptables, nor to kube-proxy, Calico or the collection.
 
     Raises ``NetfilterError`` if one cannot be read.
     """
-    own = {"kube-proxy", "calico", *rules.tables}
+    own = {"kube-proxy", "calico", OWN_TABLE, *rules.tables}
     return {f"{kind} {name}": for_trace(node.table(kind, name) or EMPTY_TABLE)
             for kind, name in node.native_tables(rules.family)
             if kind == "inet" or (kind == NFT_FAMILIES[rules.family] and name not in own)}

@@ -111,3 +111,15 @@ def test_translated_destinations() -> None:
         assert end.branch.packets.destination == network_ranges(address)
         assert contains(end.branch.packets.destination_port, 8080)
         assert end.branch.share == 0.5
+
+
+def test_a_translation_to_the_own_source_keeps_later_chains_from_masquerading() -> None:
+    def chain(priority: int, rule: str) -> NftChain:
+        return NftChain((f"type nat hook postrouting priority {priority}; policy accept;",), [rule])
+
+    table = NftTable({}, {"own": chain(99, 'ip saddr 203.0.113.5 snat to ip saddr comment "mail/*"'),
+                          "cni": chain(100, "masquerade")})
+    rules = RuleSet(IPV4, {"ip test": table}, Addresses.of(IPV4, {"eth0": ["192.0.2.11"]}))
+    assert [(end.verdict, bool(end.branch.new_source)) for source in ("203.0.113.5", "203.0.113.6")
+            for end in trace(rules, packets_of(_CLIENT._replace(source=source)))] == [
+        ("ACCEPT", False), ("ACCEPT", True)]

@@ -11,6 +11,7 @@ from enum import Enum
 from itertools import chain
 from typing import NamedTuple, TypeVar
 
+from ...netfilter.nftables.own_table import FIP_DNAT, FIP_SNAT
 from ...trace.evaluate.address_sets import SetConnector
 from ...trace.evaluate.connection import Exchange, sender
 from ...trace.evaluate.path import NodePath
@@ -20,7 +21,6 @@ from ...trace.model.ranges import NO_INTERFACE, Ranges, contains, interface_name
 from ...trace.model.routing import NO_ROUTE
 from ...trace.model.rules import ACCEPT, UNKNOWN
 from ...trace.model.values import CLIENT_PORTS, protocol_number
-from .. import names
 from .intended import Aim, ClientKind, IntendedConnection
 from .traced_node import TracedNode
 
@@ -156,7 +156,7 @@ class _Comparisons(list):  # type: ignore[type-arg]
 
 
 def _is_of_floating_ips(_table: str, name: str) -> bool:
-    return name.endswith((names.FIP_DNAT, names.FIP_SNAT))
+    return name.endswith((FIP_DNAT, FIP_SNAT))
 
 
 def _named_address(tests: Iterable[tuple[int, Ranges, bool]]) -> int | None:

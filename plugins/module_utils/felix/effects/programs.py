@@ -25,6 +25,7 @@ class RuleAuthor(NamedTuple):
 
 _OTHER = RuleAuthor("another program")
 _AUTHORS = (
+    RuleAuthor("this collection", r"^(?:ip6? )?nodenet "),
     RuleAuthor("flannel", r"FLANNEL-|flannel-ipv|flanneld",
                'start flanneld with --ip-masq=false, set "ipMasq": false in the delegate of its CNI configuration, and '
                "reboot the node, because the old rules stay. The flannel inside k3s has no such option"),

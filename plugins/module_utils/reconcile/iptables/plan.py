@@ -17,6 +17,7 @@ from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.kernel.native_rules import has_placeholder
 from ...netfilter.model import CurrentSet
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...netfilter.plan.client_blocks import bypass_warnings
 from ...netfilter.plan.diff import rule_diffs, set_diffs
 from ...netfilter.plan.sets import keep_referenced_sets, plan_sets, without_repairs
@@ -110,7 +111,7 @@ class IptablesPlan:
             if change:
                 family = change.state.desired.family
                 changed_sets = _sets_after(change)
-                beside = nftables_tables(self._node, family, self._dataplane.nftables_tables)
+                beside = nftables_tables(self._node, family, [*self._dataplane.nftables_tables, OWN_TABLE])
                 before = RuleSet(family, {**change.state.current.dump.tables, **beside},
                                  Addresses.of_node(self._node, family, self._dataplane.node_addresses),
                                  _find_set(self._node, change, {}),

@@ -15,6 +15,7 @@ from functools import cached_property
 from itertools import islice
 from typing import NamedTuple
 
+from ...netfilter.nftables.own_table import FIP_SNAT
 from ...netfilter.rules.compare import changed_rules
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Branch, Packets
@@ -23,7 +24,6 @@ from ..model.rules import ACCEPT, NAT_PRIORITIES, NO_MATCH, BaseChain, RuleTable
 
 #: Up to so many addresses are handled together. The time for more grows with the square of their number.
 _MANY_ADDRESSES = 16
-_HAIRPIN_CHAIN = "cali-fip-snat"
 _FELIX_ID = re.compile(r'(?<=cali:)[\w-]{16}(?=[";])')
 
 
@@ -182,7 +182,7 @@ class AffectedDestinations:
     def _hairpins(self) -> list[int]:
         """The pods that have a rule for the connections to themselves. In iptables, it begins with their source."""
         addresses = {model.required_destination(rule) for rules in self._sets for model in rules.models.values()
-                     for chain, texts in model.chains.items() if chain.endswith(_HAIRPIN_CHAIN) for rule in texts}
+                     for chain, texts in model.chains.items() if chain.endswith(FIP_SNAT) for rule in texts}
         return sorted(address for address in addresses if address is not None)
 
     def _separate(self, destination: Destination) -> Iterator[Destination]:

@@ -20,6 +20,7 @@ from typing import NamedTuple
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.model import IPV4, IPV6, Table
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...netfilter.plan.client_blocks import address_blocks
 from ...netfilter.plan.foreign_rules import is_chain_of_program
 from ...netfilter.rules.text import without_comment
@@ -41,7 +42,7 @@ from .traffic import RulesChange
 #: No client has or reaches such an address. Firewalls drop them against forged packets.
 _NO_CLIENTS = {IPV4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"),
                IPV6: ("::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8")}
-_OWN_TABLES = ("kube-proxy", "calico")
+_OWN_TABLES = ("kube-proxy", "calico", OWN_TABLE)
 #: Work in proportion to the number of frontends is expected.
 _STEPS_PER_TRACE = 5_000
 _names_clients = re.compile(r"\b(?:ip6?|ether) saddr\b").search

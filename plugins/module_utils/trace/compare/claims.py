@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
+from ...netfilter.nftables.own_table import FIP_DNAT
 from ..evaluate.path import End
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Branch, Packets
@@ -26,7 +27,6 @@ from .other_networks import service_on
 from .other_programs import is_own_chain
 from .traffic import Claim, RulesChange
 
-_FLOATING_CHAIN = "cali-fip-dnat"
 #: A change for more addresses than this is about a range, and only its floating IPs are checked.
 _MOST_ADDRESSES = 1024
 
@@ -41,9 +41,9 @@ class TakenFrontend(NamedTuple):
 
 
 def floating_ips_in(rules: RuleSet) -> Ranges:
-    """Return the addresses that Felix's rules lead to pods."""
+    """Return the addresses that the rules of floating IPs lead to pods."""
     addresses = {model.destination(rule) for model in rules.models.values() for chain, texts in model.chains.items()
-                 if chain.endswith(_FLOATING_CHAIN) for rule in texts}
+                 if chain.endswith(FIP_DNAT) for rule in texts}
     return union(single(address) for address in addresses if address is not None)
 
 
@@ -152,4 +152,4 @@ def _owner(branch: Branch) -> str | None:
     translation = next((step for step in branch.all_steps() if step.effect == DNAT), None)
     if translation is None or not is_own_chain(translation.table, translation.chain):
         return None
-    return "" if translation.chain.endswith(_FLOATING_CHAIN) else service_on(branch) or None
+    return "" if translation.chain.endswith(FIP_DNAT) else service_on(branch) or None

@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from functools import cached_property
 
 from ...netfilter.errors import NetfilterError
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..evaluate.path import trace
 from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
@@ -33,8 +34,8 @@ _STEPS_PER_OUTCOME = 10_000
 
 
 def is_own_chain(table: str, chain: str) -> bool:
-    """Return whether a chain is one of kube-proxy or Felix."""
-    return table.endswith("kube-proxy") or bool(_has_own_name(chain))
+    """Return whether a chain is one of kube-proxy, of Felix or of the collection's own table."""
+    return table.endswith("kube-proxy") or table.rpartition(" ")[2] == OWN_TABLE or bool(_has_own_name(chain))
 
 
 def foreign_rules(rules: RuleSet) -> Iterator[str]:

@@ -60,6 +60,11 @@ def translate_source(branch: Branch, text: str, addresses: Ranges, port: Ranges,
         addresses and packets.source, port and packets.source_port)))]
 
 
+def keep_source(branch: Branch) -> list[RuleVerdict]:
+    """Translate the source to itself. The first translation is final, so no later chain masquerades the connection."""
+    return [RuleVerdict(ACCEPT, branch._replace(original_source=((), ())))]
+
+
 def masquerade(branch: Branch, host: Host, port: Ranges, random: bool) -> list[RuleVerdict]:
     """Give a connection the address of this node as its source."""
     addresses = subtract(host.local, LOOPBACK[host.family])

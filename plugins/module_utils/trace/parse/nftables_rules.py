@@ -14,7 +14,15 @@ from ...netfilter.nftables.listing import element_text, parse_elements
 from ...netfilter.nftables.model import NFT_FAMILIES, NftSet
 from ...netfilter.nftables.observers import without_observers
 from ...netfilter.nftables.spelling import without_comment
-from ..model.actions import masquerade, redirect, set_zone, translate_destination, translate_source, untrack
+from ..model.actions import (
+    keep_source,
+    masquerade,
+    redirect,
+    set_zone,
+    translate_destination,
+    translate_source,
+    untrack,
+)
 from ..model.host import Host
 from ..model.packets import PROTOCOL, Branch
 from ..model.ranges import ANY, intersect, single
@@ -92,6 +100,8 @@ class RuleParser:
             other_family = (" icmpv6 " if self._host.family == IPV4 else " icmp ") in text
             applies = never if other_family else in_field(PROTOCOL, single(6)) if "tcp reset" in text else always
             return Rule((Condition(text, applies),), (ending_with(REJECT),)).run
+        if self._take(rf"snat (?:ip6? )?to {NFT_FAMILIES[self._host.family]} saddr$"):
+            return keep_source
         if text := self._take(r"[sd]nat|masquerade|redirect"):
             return self._translation(text)
         if text := self._take(r"(?:meta mark|ct mark|ct zone) set"):
