@@ -12,6 +12,7 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from functools import cached_property
 from ipaddress import ip_network
 from typing import Any, NamedTuple
 
@@ -22,10 +23,13 @@ from ...module_utils.messages import join_first, short_repr
 from ...module_utils.netfilter.model import FAMILIES
 from ..common.node.exported_pods import pool_networks_in
 from .checks import Checks
+from .egress import EgressChecks
 from .export import Export, Item, family, plain, value
 from .network import CLIENT, GATEWAY, PORT, Network, is_in
 from .nodes import Node
+from .open_ports import tested_ports
 from .settings import ScenarioError
+from .variables import EGRESS
 
 _MAPPINGS = "calico_nat_floating_ip_mappings"
 _SHOWN = 4
@@ -170,8 +174,11 @@ class CalicoChecks:
             network.interfaces[node.name] = interface.replace("+", "0")
         fixed = self.nat_address() if version == 4 else None
         masqueraded = self.pools()[pool]
-        seen = (fixed or network.node_address(node, version)) if masqueraded else source
         outside = network.outside_client(version)
+        seen = (fixed or network.node_address(node, version)) if masqueraded else source
+        if by_entry := EgressChecks(self._export, node).seen_as(source, outside):
+            checks.left_out["the usual source address of pools, where node_egress sets another"].add(pool)
+            seen = by_entry
         checks.add(node, "masquerading" if masqueraded else "no masquerading", pool, (node.name, CLIENT),
                    f"tcp {outside} {PORT}",
                    {"source": source, "replies_from": [f"{outside} {PORT}"], "client_addresses": [seen]})
@@ -202,6 +209,22 @@ class CalicoChecks:
         """Return the same, or none if the node gets no rules for them."""
         return self.floating_ips() if self._node.gets_rules and not self._switched_off("calico_nat_floating_ip") else {}
 
+    def egress_checks(self) -> EgressChecks:
+        """Return the checks of the node's ``node_egress``."""
+        pods = self.written_floating_ips().items() if self._node.variables.get(EGRESS) else ()
+        outgoing = {pod for external, pod in pods if self._has(external, "outgoing")}
+        return EgressChecks(self._export, self._node, outgoing)
+
+    @cached_property
+    def _by_external(self) -> dict[str, Item]:
+        return {plain(mapping["external"]): mapping for mapping in self.mappings()}
+
+    def _key(self, external: str, key: str) -> Any:
+        return self._by_external.get(external, {}).get(key)
+
+    def _has(self, external: str, key: str) -> bool:
+        return bool(boolean(self._key(external, key) or False))
+
     def nat_address(self) -> str:
         """Return the fixed source address of masqueraded connections; usually empty."""
         return str(self._option("calico_nat_masq_nat_outgoing_address", "natOutgoingAddress") or "")
@@ -217,10 +240,22 @@ class CalicoChecks:
             if self._export.layout.node_by_pod.get(internal, node.name) == node.name:
                 checks.fail(node, "floating IP", external, f"{internal} is also used on another node")
             return
-        source = network.outside_client(family(external))
-        for protocol in ("tcp", "udp"):
-            checks.add(node, "floating IP", external, (GATEWAY, CLIENT), f"{protocol} {external} {PORT}",
-                       {"source": source, "replies_from": [f"{internal} {PORT}"], "client_addresses": [source]})
+        self._connections_of(external, internal, network, checks)
+
+    def _connections_of(self, external: str, internal: str, network: Network, checks: Checks) -> None:
+        node, outside = self._node, network.outside_client(family(external))
+        if self._has(external, "announce") or self._has(external, "outgoing"):
+            network.lead_to(node.name, external, by_neighbours=self._has(external, "announce"))
+        for (protocol, port), is_open in tested_ports(self._key(external, "ports")).items():
+            # The pod also listens on the closed ports.
+            network.add_endpoint(internal, port, node.name)
+            reply = {"replies_from": [f"{internal} {port}"], "client_addresses": [outside]}
+            checks.add(node, "floating IP" if is_open else "floating IP at a closed port", external, (GATEWAY, CLIENT),
+                       f"{protocol} {external} {port}",
+                       {"source": outside, **(reply if is_open else {"dropped": True})})
+        if self._has(external, "outgoing"):
+            checks.add(node, "floating IP as the source", external, network.places[internal], f"tcp {outside} {PORT}",
+                       {"source": internal, "replies_from": [f"{outside} {PORT}"], "client_addresses": [external]})
 
     def _why_no_pod_has(self, address: str) -> str:
         """Return how the export shows that no pod has an address; empty if it does not."""

@@ -18,6 +18,7 @@ from ...module_utils.cluster.kinds import names_of_pods
 from ...module_utils.expectations.layout import is_within, valid_networks
 from .calico import CalicoChecks
 from .earlier import NEW_HOST
+from .egress import EgressChecks
 from .expected import NodeExpectations
 from .export import Export, value, varied
 from .likeness import Likeness
@@ -126,6 +127,7 @@ def _variants(export: Export, nodes: Sequence[Node], likeness: Likeness,
     texts = {node.host: {**_comparable(export, node), **likeness.texts[node.host],
                          "what the change does to it": changes.get(node.host, ""),
                          "the pods that mappings name": _named_floating_ips(export, node),
+                         "the pods that node_egress selects": str(EgressChecks(export, node).applying),
                          "its endpoints on the host network": _host_ports(export, node)} for node in nodes}
     names = {name for of_host in texts.values() for name in of_host}
     differing = [name for name in names if len({of_host.get(name) for of_host in texts.values()}) > 1]

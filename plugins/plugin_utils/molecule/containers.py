@@ -26,6 +26,8 @@ from .plan import Plan
 
 #: The gateway's routing table for packets of its client.
 CLIENT_TABLE = 100
+#: Its table for the addresses that only the node under test has. It comes first.
+LED_TABLE = 101
 #: Where a container has the package ``module_utils``.
 _CODE = Path("/usr/local/lib/nodenet_utils")
 _EXPORT = "/usr/local/lib/nodenet-export.json.gz"
@@ -99,6 +101,7 @@ class Containers:
         for version in GATEWAY_END:
             self.run(GATEWAY, "ip", f"-{version}", "rule", "add", "fwmark", str(CLIENT_MARK),
                      "table", str(CLIENT_TABLE))
+            self.run(GATEWAY, "ip", f"-{version}", "rule", "add", "table", str(LED_TABLE))
         for node in plan.nodes:
             self.run(node.name, "timeout", "120", "sh", "-ec", _PREPARE_NODE)
             head.run(["podman", "cp", str((COLLECTION / "plugins/module_utils").resolve()),

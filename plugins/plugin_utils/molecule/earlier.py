@@ -20,7 +20,7 @@ from .calico import CalicoChecks
 from .export import Export, Item, value
 from .kept_proxy import stand_in_options
 from .nodes import Node
-from .variables import TRAITS
+from .variables import EGRESS, TRAITS
 
 #: The change of a host that the base does not have.
 NEW_HOST = "new"
@@ -38,7 +38,8 @@ class EarlierNode(NamedTuple):
     floating_ips: Mapping[str, str]
     #: By the address of each pod: its NAMESPACE/NAME, which is empty if it is unknown, and then its Services.
     pods: Mapping[str, Sequence[str]]
-    nat_address: str
+    #: The addresses with which its pods leave, if these are not those of its Node.
+    nat_addresses: Sequence[str]
     #: The variables with expectations.
     lists: Sequence[str]
     #: The texts of its expectations, and the effects that it refuses.
@@ -61,7 +62,7 @@ class EarlierNode(NamedTuple):
         pods = [pod for pod, name in export.layout.node_by_pod.items() if name == node.name]
         named = {pod: export.names_by_pod.get(pod, [""]) for pod in (*floating_ips.values(), *pods[:_MOST_PODS])}
         return cls(node.host, node.gets_rules, hashes, floating_ips, named,
-                   calico.nat_address(), parts_of(EXPECT, node.variables),
+                   [calico.nat_address(), *calico.egress_checks().addresses()], parts_of(EXPECT, node.variables),
                    [entry.text for entry in node.expectations], node.refused, balanced,
                    None if node.switch("node_kube_nat", True) else stand_in_options(node))
 
@@ -101,7 +102,7 @@ def left_by_pods(export: Export, earlier: Mapping[str, EarlierNode],
     for name in earlier.keys() & present.keys():
         old, new = earlier[name], present[name]
         edited = {variable for variable, _text in old.hashes.items() ^ new.hashes.items()}
-        if any(variable != _FLOATING_IPS and not variable.startswith("calico_nat_") for variable in edited):
+        if any(not variable.startswith("calico_nat_") for variable in edited - {_FLOATING_IPS, EGRESS}):
             continue
         for service in sorted(old.balanced.keys() - new.balanced.keys()):
             item = export.health_checked.get(service)

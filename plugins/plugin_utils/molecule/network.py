@@ -51,7 +51,7 @@ class Network:
         self._nodes, self._pools, self.blocked = nodes, pools, blocked
         self._used = set(_words(json.dumps([export.kinds, [node.variables for node in nodes]]).lower()))
         self._used.update(earlier_pods)
-        self._pod_cidrs = {item["metadata"]["name"]: _pod_cidrs(item) for item in export.kinds["Node"]}
+        self._pod_cidrs = {item["metadata"]["name"]: pod_cidrs(item) for item in export.kinds["Node"]}
         self._node_addresses = {address for item in export.kinds["Node"] for address in Node("", {}, item).addresses}
         self._pods = [endpoint for endpoints in export.endpoints.values() for endpoint in endpoints
                       if endpoint.node and endpoint.address not in self._node_addresses]
@@ -65,6 +65,7 @@ class Network:
         self.interfaces: dict[str, str] = {}
         self._reviewed: set[str] = set()
         self._nat_addresses: dict[str, set[str]] = defaultdict(set)
+        self._led: dict[str, dict[str, bool]] = defaultdict(dict)
 
     def add_endpoint(self, address: str, port: int, node: str) -> None:
         """Let a stand-in reply at an address. It is on its node if that is tested."""
@@ -75,13 +76,23 @@ class Network:
         """Place a client. It gets its own namespace, because it can also be an endpoint of other clients."""
         self.places.setdefault(address, (node, f"pod{len(self.places)}"))
 
-    def add_for_review(self, node: str, pods: Iterable[str], nat_address: str) -> None:
-        """Give a node what a review expects of the real one: routes to its pods, and its address for masquerading."""
+    def add_source_address(self, node: str, address: str) -> None:
+        """Give a node an address with which pods leave, unless a Node or a pod has it."""
+        if address not in {*self._node_addresses, *self.places}:
+            self._nat_addresses[node].add(address)
+            self.lead_to(node, address)
+
+    def lead_to(self, node: str, address: str, by_neighbours: bool = False) -> None:
+        """Let the gateway send an address to a node under test. With ``by_neighbours``, the node must answer for it."""
+        self._led[node][address] = by_neighbours or self._led[node].get(address, False)
+
+    def add_for_review(self, node: str, pods: Iterable[str], nat_addresses: Iterable[str]) -> None:
+        """Give a node what a review expects of the real one: routes to its pods, and the addresses that they use."""
         self._reviewed.add(node)
         for pod in pods:
             self.places.setdefault(pod, (node, ENDPOINTS))
-        if as_address(nat_address) and nat_address not in {*self._node_addresses, *self.places}:
-            self._nat_addresses[node].add(nat_address)
+        for address in filter(as_address, nat_addresses):
+            self.add_source_address(node, address)
 
     def node_address(self, node: Node, version: int) -> str:
         """Return the source address of a node. A spare one stands in if its Node has none of this family."""
@@ -96,6 +107,14 @@ class Network:
         # A variable that blocks these clients by mistake must fail their check, and not remove it.
         place = GATEWAY, CLIENT
         return self._choose(place, networks, self._inside) or self._choose(place, networks, self._of_pods)
+
+    def outside_server_in(self, networks: Sequence[str]) -> str | None:
+        """Return an address in one of these networks at which a pod of the gateway replies on ``PORT``."""
+        placed = (address for address, (place, _pod) in self.places.items() if place == GATEWAY)
+        usual = self.outside_client(family(networks[0]))
+        if is_in(usual, networks):
+            return usual
+        return self.outside_client_in(networks) or next((text for text in placed if is_in(text, networks)), None)
 
     def pod_client(self, node: Node, version: int) -> str:
         """Return an address that a new pod on this node could get."""
@@ -169,6 +188,8 @@ class Network:
                               "lo": sorted(self._nat_addresses[node.name])},
                 # Its servers run only during verify, so that they take no port from the user's programs.
                 "has_server": False,
+                # The scenario itself uses this key, see lead_to.
+                "led_addresses": self._led[node.name],
                 "routes": [f"default via {GATEWAY_END[4]} dev {interface} src {self.node_address(node, 4)} onlink",
                            f"default via {GATEWAY_END[6]} dev {interface}"],
                 "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/send_redirects": 0 for name in ("all", interface)}}}
@@ -210,5 +231,6 @@ def port_of(position: int) -> str:
     return f"node{position}"
 
 
-def _pod_cidrs(node: dict[str, Any]) -> list[str]:
+def pod_cidrs(node: dict[str, Any]) -> list[str]:
+    """Return the networks that a Node has for its pods."""
     return list(value(node, "spec", "podCIDRs") or filter(None, [value(node, "spec", "podCIDR")]))

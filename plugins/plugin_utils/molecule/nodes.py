@@ -26,7 +26,7 @@ from ..common.selection.same_machines import machines_in, same_machine_warnings
 from ..common.variables.expect_variables import read_expectations
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
-from .variables import DESTINATION, TRAITS
+from .variables import DESTINATION, EGRESS, TRAITS
 
 
 @dataclass
@@ -59,7 +59,7 @@ class Node:
     def gets_rules(self) -> bool:
         """Whether the variables ask for any rules."""
         is_on = self.switch("node_kube_nat", True) or self.switch("node_calico_nat", False)
-        return is_on and self.variables.get("node_state") != "absent"
+        return (is_on or bool(self.variables.get(EGRESS))) and self.variables.get("node_state") != "absent"
 
     @cached_property
     def expectations(self) -> list[Expectation]:

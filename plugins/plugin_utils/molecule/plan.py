@@ -22,6 +22,7 @@ from .calico import AddressClaim, CalicoChecks, add_lacking_mappings
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
 from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks, writer_changes
+from .egress import add_entries_without_pods, add_shared_addresses
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
 from .kept_proxy import has_services, nodes_with_stand_in, stand_in_options
@@ -103,6 +104,9 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
     add_lacking_mappings(export, nodes, checks)
+    egress = [CalicoChecks(export, node).egress_checks() for node in nodes]
+    add_entries_without_pods(export, egress, checks)
+    add_shared_addresses(egress, checks)
     if choice.identifying and choice.same_as:
         checks.left_out["differences in values that seem to identify a host"] = choice.identifying
     _note_other_firewalls(export, network, checks)
@@ -144,9 +148,9 @@ def _describe(export: Export, network: Network, names: Sequence[str], earlier: M
     of_base = {name: earlier[name] for name in names if name in earlier}
     for name in names:
         if name in present:
-            network.add_for_review(name, present[name].pods, present[name].nat_address)
+            network.add_for_review(name, present[name].pods, present[name].nat_addresses)
     for name, old in of_base.items():
-        network.add_for_review(name, old.lasting_pods(export), old.nat_address)
+        network.add_for_review(name, old.lasting_pods(export), old.nat_addresses)
     descriptions = network.describe()
     before = {name: with_pods(descriptions[name], old.pods) for name, old in of_base.items()}
     return descriptions, {name: before[name] for name in before if before[name] != descriptions[name]}
@@ -173,6 +177,7 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
         first = len(checks.all) if own.node in with_stand_in else 0
         calico_checks.add(network, checks)
         own.add(network, checks)
+        calico_checks.egress_checks().add(network, checks)
         if own.node.host not in {check.host for check in checks.all[first:]}:
             raise ScenarioError("\n".join([f"there is nothing to test on {own.node.host}.", *_left_out(checks)]))
     return network

@@ -6,19 +6,23 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 from itertools import product
 
 from ...module_utils.messages import first_names
 from .checks import Check
-from .containers import CLIENT_TABLE, Containers
+from .containers import CLIENT_TABLE, LED_TABLE, Containers
+from .egress import KEPT_SOURCE
+from .export import family
 from .network import GATEWAY, NODE_END, port_of
 from .plan import Plan
 from .settings import ScenarioError
 
 #: Checks that a container runs at the same time, each in a thread.
 _BATCH = 100
+_CNI_TABLE = "molecule-cni"
+_IP = {4: "ip", 6: "ip6"}
 _STOP_SERVERS = ("timeout", "20", "sh", "-c", "while pkill -f 'packets.py [s]tand-in-at'; do sleep 0.05; done")
 
 
@@ -35,10 +39,42 @@ def send_checks(plan: Plan, containers: Containers) -> list[tuple[Check, str]]:
             containers.run(GATEWAY, "ip", "-batch", "-", stdin="".join(
                 f"route replace default via {address} dev {port_of(position)} table {table}\n"
                 for address in NODE_END.values() for table in (CLIENT_TABLE, "main")))
-            for sender in (node.name, GATEWAY):
-                failed += _send(containers, sender, [check for check in plan.checks.all
-                                                     if (check.host, check.sender) == (node.host, sender)])
+            checks = [check for check in plan.checks.all if check.host == node.host]
+            with (_leading(containers, plan.network[node.name]["led_addresses"], port_of(position)),
+                  _masquerading(containers, node.name, checks)):
+                for sender in (node.name, GATEWAY):
+                    failed += _send(containers, sender, [check for check in checks if check.sender == sender])
     return failed
+
+
+@contextmanager
+def _leading(containers: Containers, addresses: Mapping[str, bool], port: str) -> Iterator[None]:
+    """Let the gateway send these addresses to the node at a port. See ``Network.lead_to``."""
+    routes = [f"{address} table {LED_TABLE} dev {port}" + ("" if by_neighbours else f" via {NODE_END[family(address)]}")
+              for address, by_neighbours in addresses.items()]
+    with ExitStack() as cleanup:
+        if routes:
+            # The gateway must not remember an answer to an earlier run.
+            containers.run(GATEWAY, "ip", "neighbour", "flush", "dev", port)
+            containers.run(GATEWAY, "ip", "-batch", "-", stdin="".join(f"route replace {route}\n" for route in routes))
+            cleanup.callback(containers.run, GATEWAY, "ip", "-batch", "-",
+                             stdin="".join(f"route delete {route}\n" for route in routes))
+        yield
+
+
+@contextmanager
+def _masquerading(containers: Containers, node: str, checks: Sequence[Check]) -> Iterator[None]:
+    """Masquerade the connections that must keep their source, as a CNI would. Otherwise they would need no rule."""
+    ends = [(check.request["source"], check.request["to"].split()[1]) for check in checks
+            if check.kind.startswith(KEPT_SOURCE)]
+    rules = [f"{_IP[family(pod)]} saddr {pod} {_IP[family(pod)]} daddr {server} masquerade" for pod, server in ends]
+    with ExitStack() as cleanup:
+        if rules:
+            containers.run(node, "nft", "-f", "-", stdin="\n".join([
+                f"table inet {_CNI_TABLE} {{", "chain postrouting {", "type nat hook postrouting priority 100",
+                *rules, "}", "}", ""]))
+            cleanup.callback(containers.run, node, "nft", "delete", "table", "inet", _CNI_TABLE)
+        yield
 
 
 def _start_servers(plan: Plan, containers: Containers, cleanup: ExitStack) -> set[str]:

@@ -25,8 +25,9 @@ from .settings import ScenarioError, Settings
 _ROLES = COLLECTION / "roles"
 #: Variables that find the Node of a host, order the hosts, or serve the review. They decide no rules.
 DESCRIBING = ("group_names", "ansible_host", "kube_override_hostname", "nodenet_refuse")
+EGRESS = "node_egress"
 #: The key for the templates that have no value yet, for example because they use facts.
-_UNDEFINED = "undefined variables"
+UNDEFINED = "undefined variables"
 #: The key for all else that the user's own playbook can tell hosts apart by.
 TRAITS = "traits for the playbook"
 #: The key for the fields of the ``Destination`` that the real host has.
@@ -68,7 +69,7 @@ def read_host(host: str, raw: Mapping[str, Any], templar: Any) -> InventoryHost:
         except AnsibleUndefinedVariable as error:
             if name.partition(SEPARATOR)[0] == EXPECT:
                 raise ScenarioError(f"{host}: {name}: {error}. The scenario needs this list without facts") from None
-            variables.setdefault(_UNDEFINED, {})[name] = str(raw[name])
+            variables.setdefault(UNDEFINED, {})[name] = str(raw[name])
             continue
         except AnsibleError as error:
             raise ScenarioError(f"{host}: {name}: {error}") from None

@@ -43,6 +43,7 @@ SERVICE_JUMP = re.compile(r"\s(?:-j|goto|jump) ([^\s,]+)")
 TABLE = re.compile(r"(?ms)^\*.*?^COMMIT\n")
 PROXY_TABLE = re.compile(r"(?ms)^table ip6? kube-proxy \{$.*?^\}\n")
 CALICO_TABLE = re.compile(r"(?ms)^table ip6? calico \{$.*?^\}\n")
+OWN_TABLE = re.compile(r"(?ms)^table ip6? nodenet \{$.*?^\}\n")
 #: Clients of a service with session affinity. Packets add them.
 AFFINITY = re.compile(r"(\tset affinity-[^}]*?)\t\telements = \{[^}]*\}\n")
 EMPTY_TABLE = re.compile(r"\*\w+\n(?::[A-Z]+ ACCEPT \n)*COMMIT\n")
@@ -90,8 +91,8 @@ def current_rules() -> str:
 
 
 def foreign(rules: str) -> str:
-    """Return the rules without those of kube-proxy and Calico."""
-    rules = CALICO_TABLE.sub("", PROXY_TABLE.sub("", rules))
+    """Return the rules without those of kube-proxy and Calico, and without the tables nodenet."""
+    rules = OWN_TABLE.sub("", CALICO_TABLE.sub("", PROXY_TABLE.sub("", rules)))
     lines = "".join(line for line in rules.splitlines(keepends=True) if not OWN.search(line))
     return EMPTY_TABLE_WITH_TOOL.sub("", lines)
 
