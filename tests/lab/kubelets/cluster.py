@@ -7,6 +7,8 @@
     node1 192.0.2.11    pods in 10.244.0.0/24, and the control plane
     node2 192.0.2.12    pods in 10.244.1.0/24
 
+With two families, the nodes also have 2001:db8::11 and ::12, and their pods fd00:10:244::/64 and fd00:10:244:1::/64.
+
 kube-proxy is kubeadm's DaemonSet, in iptables mode. ``workloads.yml`` has the Deployment and Service web
 (10.96.0.80:80, node port 30080), whose pods reply with their name, and the DaemonSet client.
 """
@@ -14,7 +16,7 @@ kube-proxy is kubeadm's DaemonSet, in iptables mode. ``workloads.yml`` has the D
 from __future__ import annotations
 
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -34,32 +36,43 @@ from support.harness.waiting import wait_until
 
 #: Nodes get them in the order in which they join.
 _POD_CIDRS = {1: "10.244.0.0/24", 2: "10.244.1.0/24"}
+_POD_CIDRS_V6 = {1: "fd00:10:244::/64", 2: "fd00:10:244:1::/64"}
+_GATEWAY_V6 = "2001:db8::fe"
 
 
 class Cluster:
     """Two nodes with kubelet, containerd and sshd, and an Ansible controller."""
 
-    def __init__(self, folder: Path, cleanup: ExitStack) -> None:
-        """Start the cluster with its logs in ``folder``. ``cleanup`` removes it, also after a failed start."""
+    def __init__(self, folder: Path, cleanup: ExitStack, dual_stack: bool = False,
+                 ip_masq: Collection[int] = ()) -> None:
+        """Start the cluster with its logs in ``folder``. ``cleanup`` removes it, also after a failed start.
+
+        ``ip_masq``: the numbers of the nodes on which the plugin ``bridge`` masquerades.
+        """
         own_names = cleanup.enter_context(machine_unchanged())
         cleanup.callback(shutil.rmtree, folder / PROGRAMS.name, ignore_errors=True)
         copy_programs(folder / PROGRAMS.name)
-        network = Network(cleanup)
+        network = self.network = Network(cleanup)
         network.add_host("ctl", CONTROLLER_ADDRESS)
         for number in _POD_CIDRS:
             network.add_node(number, _POD_CIDRS)
+        #: The addresses of each node and the networks of its pods, by its number. IPv4 comes first.
+        self.addresses = {number: [node_address(number)] for number in _POD_CIDRS}
+        self.pod_cidrs = {number: [cidr] for number, cidr in _POD_CIDRS.items()}
+        if dual_stack:
+            self._add_ipv6()
         own_names += [str(folder), *(host.name for host in (network.switch, *network.hosts.values()))]
 
         self.ctl = cleanup.enter_context(boot("ctl", network.hosts["ctl"], folder))
         #: The directory in which commands on ctl run. Reports are in its ``.nodenet``.
         self.home = set_up_controller(self.ctl)
         self.nodes: dict[str, Machine] = {}
-        for number, pod_cidr in _POD_CIDRS.items():
+        for number, pod_cidrs in self.pod_cidrs.items():
             name = f"node{number}"
             self.nodes[name] = cleanup.enter_context(boot_node(name, network.hosts[name], folder))
             set_up_node(self.nodes[name], node_address(number), self.home / ".ssh")
-            start_kubelet(self.nodes[name], pod_cidr)
-        self._start_kubernetes()
+            start_kubelet(self.nodes[name], self.addresses[number], pod_cidrs, number in ip_masq)
+        self._start_kubernetes(dual_stack)
         self._start_workloads()
 
     def kubectl(self, *words: str, text: str = "") -> str:
@@ -89,14 +102,26 @@ class Cluster:
             archive.unlink(missing_ok=True)
         return image
 
-    def _start_kubernetes(self) -> None:
+    def _add_ipv6(self) -> None:
+        self.network.switch.ip("address", "add", f"{_GATEWAY_V6}/64", "dev", "cni0", "nodad")
+        for number, cidr in _POD_CIDRS_V6.items():
+            self.addresses[number].append(f"2001:db8::1{number}")
+            self.pod_cidrs[number].append(cidr)
+        for number in _POD_CIDRS_V6:
+            host = self.network.hosts[f"node{number}"]
+            host.exec("sysctl", "-qw", "net.ipv6.conf.all.forwarding=1", "net.bridge.bridge-nf-call-ip6tables=1")
+            host.ip("address", "add", f"{self.addresses[number][1]}/64", "dev", "eth0", "nodad")
+            host.ip("route", "add", "default", "via", _GATEWAY_V6)
+            host.ip("route", "add", _POD_CIDRS_V6[3 - number], "via", self.addresses[3 - number][1])
+
+    def _start_kubernetes(self, dual_stack: bool) -> None:
         first, *others = self.nodes.values()
         for name, files in kubeadm.node_images().items():
             self.build_image(name, files)
         for name, files in kubeadm.control_plane_images().items():
             self.build_image(name, files, [first.name])
         self.ctl.exec("install", "-D", "--mode=600", "/dev/stdin", ".kube/config",
-                      text=kubeadm.create_cluster(first, others))
+                      text=kubeadm.create_cluster(first, others, dual_stack))
 
     def _start_workloads(self) -> None:
         wait_until(partial(self._succeeds, "get", "serviceaccount", "default"), "pods can be created")

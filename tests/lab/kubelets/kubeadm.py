@@ -32,6 +32,7 @@ _CONFIGURATION = [
     {"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "oomScoreAdj": 0,
      "conntrack": {"maxPerCore": 0}},
 ]
+_DUAL_STACK = {"podSubnet": "10.244.0.0/16,fd00:10:244::/56", "serviceSubnet": "10.96.0.0/12,fd00:10:96::/112"}
 
 Images = dict[str, dict[str, str | Path]]
 
@@ -52,10 +53,12 @@ def node_images() -> Images:
                                           **{path: path for path in others}}}
 
 
-def create_cluster(first: Machine, others: Sequence[Machine]) -> str:
+def create_cluster(first: Machine, others: Sequence[Machine], dual_stack: bool) -> str:
     """Start the control plane on the first node, and join the others. Return the administrator's kubeconfig."""
     first.start("etcd", "etcd", "--data-dir=/run/etcd", "--unsafe-no-fsync")
-    first.write("/run/kubeadm.yml", yaml.safe_dump_all(_CONFIGURATION))
+    documents = [{**document, "networking": _DUAL_STACK} if dual_stack and "networking" in document else document
+                 for document in _CONFIGURATION]
+    first.write("/run/kubeadm.yml", yaml.safe_dump_all(documents))
     first.exec("kubeadm", "init", "--config=/run/kubeadm.yml")
     join = first.exec("kubeadm", "token", "create", "--print-join-command").split()
     for node in others:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -32,7 +32,7 @@ while sleep 0.5; do
     [ -f /var/lib/kubelet/config.yaml ] && [ -f /var/lib/kubelet/kubeadm-flags.env ] || continue
     . /var/lib/kubelet/kubeadm-flags.env
     kubelet --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf \\
-        --config=/var/lib/kubelet/config.yaml $KUBELET_KUBEADM_ARGS
+        --config=/var/lib/kubelet/config.yaml $KUBELET_KUBEADM_ARGS --node-ip="$0"
 done
 """
 
@@ -50,15 +50,15 @@ def boot_node(name: str, network: Node, folder: Path) -> Iterator[Machine]:
             cgroups.thaw(own_cgroups)
 
 
-def start_kubelet(node: Machine, pod_cidr: str) -> None:
-    """Start containerd and the kubelet. Pods get addresses of ``pod_cidr`` on the bridge cni0."""
+def start_kubelet(node: Machine, addresses: Sequence[str], pod_cidrs: Sequence[str], ip_masq: bool) -> None:
+    """Start containerd and the kubelet. Pods get an address of each of ``pod_cidrs`` on the bridge cni0."""
     node.write("/etc/cni/net.d/10-lab.conflist", json.dumps({"cniVersion": "1.0.0", "name": "lab", "plugins": [
-        {"type": "bridge", "bridge": "cni0", "isDefaultGateway": True, "hairpinMode": True,
-         "ipam": {"type": "host-local", "subnet": pod_cidr}},
+        {"type": "bridge", "bridge": "cni0", "isDefaultGateway": True, "hairpinMode": True, "ipMasq": ip_masq,
+         "ipam": {"type": "host-local", "ranges": [[{"subnet": cidr}] for cidr in pod_cidrs]}},
         {"type": "portmap", "capabilities": {"portMappings": True}}]}))
     node.write("/etc/containerd/config.toml", _CONTAINERD)
     containerd = node.start("containerd", "containerd")
-    node.start("kubelet", "sh", "-c", _KUBELET)
+    node.start("kubelet", "sh", "-c", _KUBELET, ",".join(addresses))
 
     def answers() -> bool:
         node.assert_running("containerd", containerd)
