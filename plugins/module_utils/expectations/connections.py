@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from ipaddress import ip_network
 from typing import NamedTuple
@@ -14,6 +14,7 @@ from ..messages import first_names
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.rules.addresses import family_of
 from .expectation import (
+    ALL_PODS,
     CLUSTER_IP,
     LOAD_BALANCER,
     NODE_PORT,
@@ -55,11 +56,13 @@ class Viewpoint(NamedTuple):
     pods: Sequence[str]
     #: An address of each family that stands for the outside.
     outside: Sequence[str]
-    #: The addresses of pods by NAMESPACE/NAME, and whether a pod that is missing does not exist.
+    #: The addresses of pods by NAMESPACE/NAME and NAMESPACE/*, and whether a pod that is missing does not exist.
     named_pods: Mapping[str, Sequence[str]]
     has_all_pods: bool
     #: Those of its addresses that rules select for node ports. A node port must work at the first one of each family.
     with_node_ports: Sequence[str] = ()
+    #: The addresses in ``named_pods`` that the objects have on this node, and whose pods are gone.
+    ended_pods: Collection[str] = ()
 
 
 class ExpectedConnection(NamedTuple):
@@ -108,6 +111,8 @@ class ConnectionFinder:
         clients = {client: sources for client, sources in self._clients(expectation.source).items() if sources}
         if not clients:
             return []
+        if PODS in clients and needs_running_pods(expectation):
+            clients[PODS] = self._running(clients[PODS])
         receivers = self.addresses_of(expectation.reaches) if expectation.reaches else ()
         is_bound = bool(as_network(expectation.source))
         connections = [destination._replace(client=client, source=source, receivers=receivers, is_bound=is_bound)
@@ -130,11 +135,19 @@ class ConnectionFinder:
             return {NODES: _first_of_each_family(view.addresses)}
         if source in layout.nodes:
             return {}
+        if source.endswith(ALL_PODS):
+            return {PODS: [address for address in self.addresses_of(source) if self.node_of(address) == view.node]}
         if as_network(source) and not as_address(source):
             return self._clients_in(source)
         if "/" not in source and not as_address(source):
             raise self._no_node(source)
         return self._single_client(source)
+
+    def _running(self, pods: Sequence[str]) -> list[str]:
+        running = [address for address in pods if address not in self._view.ended_pods]
+        if not running:
+            raise Unresolved("its pods on this node have ended since the cluster was read", is_certain=False)
+        return running
 
     def has_clients_outside(self, source: str) -> bool:
         """Return whether the key ``from`` has addresses outside of the cluster."""
@@ -181,13 +194,16 @@ class ConnectionFinder:
         return self._view.node if is_own else self._layout.node_of(address)
 
     def addresses_of(self, pod: str) -> Sequence[str]:
-        """Return the addresses of a pod that is given by its name or by an address."""
+        """Return the addresses of a pod that is given by its name or by an address, or those of a whole namespace."""
         if as_address(pod):
             return [pod]
         if addresses := self._view.named_pods.get(pod):
             return addresses
-        if self._view.has_all_pods:
+        is_namespace = pod.endswith(ALL_PODS)
+        if self._view.has_all_pods or (is_namespace and pod in self._view.named_pods):
             raise Unresolved(f"the cluster has no running pod {pod}", lacks_pods=True)
+        if is_namespace:
+            raise Unresolved(f"the objects lack the Pods of {pod}. Export them", is_certain=False)
         raise Unresolved(f"the objects lack the pod {pod}. Export the Pods, or give its address", is_certain=False)
 
     def destinations(self, expectation: Expectation, is_outside: bool = False) -> list[ExpectedConnection]:
@@ -203,7 +219,7 @@ class ConnectionFinder:
             found = self._of_object(expectation, is_outside)
         else:
             found = _to_hosts(self._view.outside, OUTSIDE, target._replace(port=target.port or _OUTSIDE_PORT))
-        return [connection for connection in found if expectation.family in ("", connection.family)]
+        return [connection for connection in found if expectation.only_family in ("", connection.family)]
 
     def _of_nodes(self, target: ExpectedTarget, works: bool) -> list[ExpectedConnection]:
         nodes = {*self._layout.nodes, self._view.node}
@@ -323,6 +339,12 @@ class ConnectionFinder:
         if expectation.via and self._layout.nodes.keys() >= {*other_hosts}:
             nodes &= {*other_hosts, *expectation.via}
         return sorted(nodes)
+
+
+def needs_running_pods(expectation: Expectation) -> bool:
+    """Return whether an entry says nothing about a pod that has ended. The rule for its source goes with it."""
+    is_named = "/" in expectation.source and not as_network(expectation.source)
+    return expectation.is_of_namespace or (is_named and bool(expectation.seen_as))
 
 
 def _with_port(frontends: Sequence[ServiceFrontend], target: ExpectedTarget) -> list[ServiceFrontend]:

@@ -14,8 +14,11 @@ from typing import Any, NamedTuple
 from ..cluster.fields import is_name
 from ..messages import first_names, short_repr
 from ..netfilter.model import FAMILIES
+from ..netfilter.rules.addresses import family_of
 
 PODS, NODES, OUTSIDE = "pods", "nodes", "outside"
+#: The value of ``seen_as`` for the client's own address, and the end of a source that stands for a whole namespace.
+KEEP, ALL_PODS = "keep", "/*"
 CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP = "cluster_ip", "node_port", "load_balancer", "external_ip"
 _FRONTENDS = (CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP)
 _KINDS = {"service": "Service", "svc": "Service", "pod": "Pod"}
@@ -104,6 +107,17 @@ class Expectation(NamedTuple):
     masqueraded: bool | None = None
     reaches: str = ""
     name: str = ""
+    seen_as: str = ""
+
+    @property
+    def is_of_namespace(self) -> bool:
+        """Whether ``from`` is NAMESPACE/*."""
+        return self.source.endswith(ALL_PODS)
+
+    @property
+    def only_family(self) -> str:
+        """The family of all its connections; empty for any. An address in ``seen_as`` says nothing about the other."""
+        return self.family or _family_in(self.seen_as)
 
     @property
     def target(self) -> ExpectedTarget:
@@ -112,15 +126,15 @@ class Expectation(NamedTuple):
 
     @property
     def subject(self) -> str:
-        """The name by which users accept that a run breaks it."""
-        return "expect:" + (self.name or re.sub(r"[\[\]]", "", f"{self.source}-to-{self.to}"))
+        """The name by which users accept that a run breaks it. With a star, it would be a pattern."""
+        return "expect:" + (self.name or re.sub(r"[\[\]]", "", f"{self.source}-to-{self.to}").replace("*", "all"))
 
     @property
     def text(self) -> str:
         """The whole entry for people. Different entries have different texts, and a plan pins them."""
         title = f"{self.name}: " if self.name else ""
         via = f" via {' '.join(self.via)}" if self.via else ""
-        details = {"frontend": self.frontend, "family": self.family, "reaches": self.reaches}
+        details = {"frontend": self.frontend, "family": self.family, "reaches": self.reaches, "seen_as": self.seen_as}
         if self.masqueraded is not None:
             details["masqueraded"] = json.dumps(self.masqueraded)
         if not self.works:
@@ -139,18 +153,32 @@ def _is_node(text: str) -> bool:
 
 
 def _is_source(text: str) -> bool:
-    return _is_node(text) or _is_object(text) or bool(as_network(text))
+    is_namespace = text.endswith(ALL_PODS) and is_name(text.removesuffix(ALL_PODS)) and "." not in text
+    return is_namespace or _is_node(text) or _is_object(text) or bool(as_network(text))
+
+
+def _is_seen_address(text: str) -> bool:
+    if not as_address(text):
+        return text == KEEP
+    address = ip_address(text)
+    return not (address.is_unspecified or address.is_multicast or address.is_loopback)
+
+
+def _family_in(text: str) -> str:
+    """Return the family of an address or a network; an empty text for anything else."""
+    return str(family_of(text.partition("/")[0])) if as_network(text) else ""
 
 
 #: The check of each key that has a text, and what completes "... is not".
 _TEXTS: dict[str, tuple[Any, str]] = {
-    "from": (_is_source, "pods, nodes, outside, NAMESPACE/POD, a node, an address or a network"),
+    "from": (_is_source, "pods, nodes, outside, NAMESPACE/POD, NAMESPACE/*, a node, an address or a network"),
     "to": (ExpectedTarget.of, "outside, outside:PORT, NAMESPACE/NAME, NAMESPACE/NAME:PORT, NODE:PORT, nodes:PORT, "
                               "ADDRESS:PORT, NETWORK:PORT or [IPV6-ADDRESS]:PORT"),
     "via": (re.compile(r"[\w.:-]{1,253}").fullmatch, "the name of a host or a group"),
     "frontend": (_FRONTENDS.__contains__, f"one of {', '.join(_FRONTENDS)}"),
     "family": (FAMILIES.__contains__, "ipv4 or ipv6"),
     "reaches": (lambda text: _is_object(text) or as_address(text), "NAMESPACE/POD or an address"),
+    "seen_as": (_is_seen_address, "keep or the address of a host"),
     "name": (re.compile(r"[\w./-]{1,63}").fullmatch, "a name of up to 63 letters, digits and the characters ./_-")}
 _SWITCHES = ("works", "masqueraded")
 
@@ -161,6 +189,8 @@ def read_expectation(place: str, entry: object) -> Expectation:
         raise ValueError(f"{place}: {short_repr(entry)} is not a dictionary with the keys from and to")
     values = {key: _checked(place, key, value) for key, value in entry.items()}
     expectation = Expectation(values.pop("from"), **values)
+    if problem := _why_not_seen(expectation):
+        raise ValueError(f"{place}.seen_as: {short_repr(expectation.seen_as)} {problem}")
     if problem := _contradiction(expectation):
         raise ValueError(f"{place}: {expectation.text}: {problem}")
     return expectation
@@ -181,6 +211,36 @@ def _checked(place: str, key: str, value: Any) -> Any:
     if key == "via":
         return tuple(map(str, texts))
     return (as_network(value) if key == "from" else as_address(value)) or str(value)
+
+
+def _why_not_seen(expectation: Expectation) -> str:
+    """Return how the other keys contradict ``seen_as``; an empty text if they do not."""
+    seen_as, family = expectation.seen_as, _family_in(expectation.seen_as)
+    if not seen_as:
+        return ""
+    if not expectation.works:
+        return "contradicts works: false. No server sees a connection that is blocked"
+    others = {"family": (expectation.family, expectation.family),
+              "from": (expectation.source, _family_in(expectation.source)),
+              "to": (expectation.to, _family_in(expectation.target.address)),
+              "reaches": (expectation.reaches, _family_in(expectation.reaches))}
+    for key, (value, other_family) in others.items():
+        if family and other_family not in ("", family):
+            return f"is not in the family of {key}: {value}"
+    if expectation.masqueraded is None:
+        return ""
+    is_possible = seen_as not in (KEEP, expectation.source) if expectation.masqueraded else _may_be_client(expectation)
+    return "" if is_possible else f"contradicts masqueraded: {json.dumps(expectation.masqueraded)}"
+
+
+def _may_be_client(expectation: Expectation) -> bool:
+    """Return whether ``seen_as`` can be the client's own address. For pods without an address, only ``keep`` is."""
+    source, seen_as = expectation.source, expectation.seen_as
+    if seen_as == KEEP:
+        return True
+    if as_network(source):
+        return ip_address(seen_as) in ip_network(source)
+    return source not in (PODS, OUTSIDE) and "/" not in source
 
 
 def _contradiction(expectation: Expectation) -> str:

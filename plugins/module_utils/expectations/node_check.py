@@ -44,7 +44,7 @@ from .results import (
 )
 from .tracing import FamilyTracer
 from .tunnels import describe_links
-from .viewpoint import viewpoint_of, with_node_ports
+from .viewpoint import viewpoint_of, with_ended_pods, with_node_ports
 from .written_services import WrittenServices
 
 #: If each node is a sender, each follows its connections only to so many others, which come next by name.
@@ -80,13 +80,14 @@ class NodeCheck:
         self._node = request.node_among(self._layout.nodes, whole.node.hostname())
         self._view = with_node_ports(viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request),
                                      [side for change in whole.changes for side in (change.before, change.after)])
+        self._view = with_ended_pods(self._view, whole.node, self._layout, request)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if (before := self._old_objects(objects)) is not None:
             old = ClusterLayout(before, request.pods)
             self._old = ConnectionFinder(old, self._view)
             self._both_layouts = ClusterLayout(objects.after, {**old.node_by_pod, **self._layout.node_by_pod})
-        self._floating_ips = {address for change in whole.changes for rules in (change.before, change.after)
-                              for address in shown_entries(rules)[FLOATING_IPS]}
+        self._new_floating_ips = _floating_ips(change.after for change in whole.changes)
+        self._floating_ips = self._new_floating_ips | _floating_ips(change.before for change in whole.changes)
         self._arriving = _targets(self._find_arriving())
         self._local_clients: set[str] = set()
         self._tracer = lru_cache(maxsize=None)(self._new_tracer)
@@ -146,7 +147,7 @@ class NodeCheck:
         before = self._trace(expectation, old or group).ways(is_after=False)
         after = self._trace(expectation, group).after
         was_translated = _is_translated(before) and len(group) == 1 and "/" not in first.address
-        if not after or (first.arrives_anywhere and not _is_translated([*before, *after])):
+        if not after or not self._concerns_node(first, [*before, *after]):
             return
         was_elsewhere = not old or old[0].served_by or (first.arrives_anywhere and not was_translated)
         missing, is_unready = self._missing_endpoints(first, old) if expectation.works else ("", False)
@@ -155,6 +156,10 @@ class NodeCheck:
                     is_frontend=bool(first.frontend) or was_translated, is_new=bool(was_elsewhere),
                     served_by=first.served_by[:_MOST_PEERS], missing_endpoints=missing, is_unready=is_unready,
                     is_cluster_ip=first.frontend is not None and first.frontend.kind == CLUSTER_IP)
+
+    def _concerns_node(self, connection: ExpectedConnection, ways: Sequence[Way]) -> bool:
+        """A floating IP with ``ports`` drops other connections before it translates them."""
+        return not connection.arrives_anywhere or _is_translated(ways) or connection.address in self._new_floating_ips
 
     def _from_typical_pod(self, *groups: _Group) -> Sequence[_Group]:
         first = groups[0][0]
@@ -182,7 +187,8 @@ class NodeCheck:
         if tracer is None:
             return BothSides([Way(Fate.BLOCKED, f"the node has no {group[0].family}")])
         sides = tracer.start(group[0], [connection.address for connection in group], not expectation.works)
-        if expectation.via or (expectation.source not in (PODS, NODES) and group[0].client != OUTSIDE):
+        has_many_senders = expectation.source in (PODS, NODES) or expectation.is_of_namespace
+        if expectation.via or (not has_many_senders and group[0].client != OUTSIDE):
             return sides
         return BothSides.of(*(tuple(map(self._to_next_peers, sides.ways(is_after))) for is_after in (False, True)))
 
@@ -286,6 +292,10 @@ def _targets(ends: Iterable[tuple[str, str, int]]) -> list[Target]:
     for address, protocol, port in sorted(set(ends)):
         by_port[family_of(address), protocol, port].append(address)
     return [Target(addresses, protocol, port) for (_family, protocol, port), addresses in by_port.items()]
+
+
+def _floating_ips(families: Iterable[RuleSet]) -> set[str]:
+    return {address for rules in families for address in shown_entries(rules)[FLOATING_IPS]}
 
 
 def _is_translated(ways: Iterable[Way]) -> bool:

@@ -10,11 +10,14 @@ from functools import cached_property
 from ..felix import names as felix
 from ..felix.address_names import BLOCKED_RANGES, POOLS, shown_entries
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
+from ..messages import printable
+from ..netfilter.nftables import own_table
+from ..netfilter.nftables.egress_rules import KEEP, rule_in
 from ..trace.evaluate.connection import Exchange, place_of
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import Step
 from ..trace.model.ranges import Ranges, intersect
-from ..trace.model.rules import DNAT, REJECT, SNAT, UNKNOWN
+from ..trace.model.rules import ACCEPT, DNAT, REJECT, SNAT, UNKNOWN
 from ..trace.model.values import network_ranges
 
 BY_SERVICE, BY_FLOATING_IP = "the Service", "the floating IP"
@@ -59,6 +62,8 @@ class Reasons:
         verb = "rejected" if last.verdict == REJECT else "dropped"
         if exchange.later:
             verb = f"{'the reply' if last.branch.is_reply else 'a later packet'} is {verb}"
+        if _is_own(step, own_table.FIP_DNAT):
+            return f"{verb}: the key ports of the floating IP lacks this port"
         if step.chain.endswith(felix.CIDR_BLOCK) and (
                 blocked := self._entry_with(BLOCKED_RANGES, last.branch.packets.destination)):
             return f"{verb} by the blocked range {blocked}"
@@ -71,6 +76,8 @@ class Reasons:
         if step := exchange.last_step(SNAT):
             is_of_pool = pool and step.chain.endswith(felix.NAT_OUTGOING)
             return f"masqueraded by {f'the pool {pool}' if is_of_pool else _owner(step)}"
+        if entry := _keeping_entry(exchange):
+            return f"not masqueraded: the egress entry for {entry} keeps the client's address"
         if exchange.request.branch.original:
             return f"not masqueraded: {translator(exchange)} keeps the client's address"
         if not pool:
@@ -91,9 +98,23 @@ def translator(exchange: Exchange) -> str:
 
 
 def _owner(step: Step) -> str:
-    if step.chain.endswith((felix.FIP_DNAT, felix.FIP_SNAT)):
+    # These names are also the ends of Felix's.
+    if step.chain.endswith((own_table.FIP_DNAT, own_table.FIP_SNAT)) or _is_own(step, own_table.FIP_OUTGOING):
         return BY_FLOATING_IP
+    if _is_own(step, own_table.EGRESS) and (rule := rule_in(step.rule)) and rule.source_name:
+        return f"the egress entry for {printable(rule.source_name)}"
     return BY_SERVICE if _is_of_proxy(step) else place_of(step)
+
+
+def _keeping_entry(exchange: Exchange) -> str:
+    """Return the key ``from`` of the entry with ``address: keep`` that a request has met; empty if there is none."""
+    steps = [step for step in exchange.request.branch.all_steps() if _is_own(step, own_table.EGRESS)]
+    rules = (rule_in(step.rule) for step in steps if step.effect == ACCEPT)
+    return next((printable(rule.source_name) for rule in rules if rule and rule.address == KEEP), "")
+
+
+def _is_own(step: Step, chain: str) -> bool:
+    return step.chain == chain and step.table.rpartition(" ")[2] == own_table.TABLE
 
 
 def _is_of_proxy(step: Step) -> bool:

@@ -141,6 +141,8 @@ class Way(NamedTuple):
     is_late: bool = False
     reply_link: str = ""
     handover: Handover | None = None
+    #: The source that a rule gives them; empty if it is kept.
+    new_source: Ranges = ()
 
 
 class BothSides(NamedTuple):

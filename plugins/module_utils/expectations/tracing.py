@@ -198,6 +198,7 @@ class FamilyTracer:
             return way
         reply_links = self.rules.routing.stack.named(exchange.later[0].branch.packets.out_interface)
         way = way._replace(receivers=self._sample(branch.packets.destination), is_masqueraded=bool(branch.new_source),
+                           new_source=branch.packets.source if branch.new_source else (),
                            source_reason=self._reasons[side].of_source(exchange),
                            reply_link=next((link for link in reply_links if link in self.rules.outer_links), ""))
         if way.fate == Fate.PASSES and (astray := self._misses_own_pod(exchange)):

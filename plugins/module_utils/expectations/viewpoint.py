@@ -10,7 +10,9 @@ from ipaddress import ip_interface
 
 from ..netfilter.kernel.routes import OVERLAYS
 from ..netfilter.model import FAMILIES
+from ..node_state.local_pods import absent_pods
 from ..node_state.parts.network import Network
+from ..node_state.state import NodeState
 from ..reconcile.family_rules import outer_links
 from ..trace.compare.frontends import has_proxy_rules, node_port_addresses
 from ..trace.compare.surroundings import Surroundings
@@ -18,7 +20,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import intersect, only
 from ..trace.model.routing import UNICAST, Routing
 from ..trace.model.values import INTERNET, network_ranges
-from .connections import Viewpoint
+from .connections import Viewpoint, needs_running_pods
 from .expectation import as_address
 from .layout import ClusterLayout, of_family
 from .results import ExpectationRequest
@@ -46,6 +48,14 @@ def viewpoint_of(network: Network, layout: ClusterLayout, node: str, request: Ex
         # It gets no further pods.
         pods = list(filter(as_address, pods))
     return Viewpoint(node, list(dict.fromkeys(addresses)), pods, outside, request.named_pods, request.has_all_pods)
+
+
+def with_ended_pods(view: Viewpoint, node: NodeState, layout: ClusterLayout, request: ExpectationRequest) -> Viewpoint:
+    """Add the clients of entries that the node no longer has."""
+    named = {address for entry in request.entries if needs_running_pods(entry.expectation)
+             for address in request.named_pods.get(entry.expectation.source, ())}
+    own = sorted(address for address in named if layout.node_by_pod.get(address) == view.node)
+    return view._replace(ended_pods={*absent_pods(node, own, needs_all=True)}) if own else view
 
 
 def _own_networks(network: Network, family: str, outer: Sequence[str]) -> Iterator[str]:

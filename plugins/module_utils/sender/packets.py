@@ -11,6 +11,7 @@ import os
 import socket
 import struct
 import time
+from collections.abc import Callable
 from contextlib import suppress
 
 from .attempts import DNS, TCP, UDP, Attempt, AttemptOutcome, Connection
@@ -27,6 +28,8 @@ _PTR, _INTERNET, _SERVFAIL = 12, 1, 2
 _OPT, _LOCAL_OPTION = 41, 65001
 #: Seconds in which the watchers learn the ports of a tagged datagram.
 _LEARNING = 0.3
+#: Gets a connection that was tried, while its socket is still open.
+AttemptObserver = Callable[[socket.socket, Attempt], None]
 
 
 def open_socket(connection: Connection, kind: int, protocol: int = 0) -> socket.socket:
@@ -42,7 +45,7 @@ def open_socket(connection: Connection, kind: int, protocol: int = 0) -> socket.
 
 
 def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0, binds: bool = True,
-            datagrams: int = 1) -> Attempt:
+            datagrams: int = 1, observe: AttemptObserver | None = None) -> Attempt:
     """Make a TCP handshake without data, or send one datagram. Raises ``OSError`` if there is no socket for it.
 
     Without ``binds``, the kernel chooses the source address, as it does for most applications.
@@ -54,19 +57,27 @@ def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0, 
         client.settimeout(seconds)
         if tag and connection.protocol == TCP:
             set_tag(client, tag)
-        try:
-            client.connect((connection.address, connection.port))
-            if connection.protocol != TCP:
-                client.settimeout(seconds / datagrams)
-                for _repetition in range(datagrams - 1):
-                    with suppress(socket.timeout):
-                        return _exchange(client, connection, tag)
-                return _exchange(client, connection, tag)
-        except OSError as error:
-            return _failure(client, connection, error, seconds)
-        if in_pod and connection.address != connection.source and _ends_here(client):
-            return Attempt(connection, AttemptOutcome.INTERCEPTED, "accepted by a proxy in the source pod")
-        return Attempt(connection, AttemptOutcome.ANSWERED, "connected", _largest_packet(client))
+        ended = _connect(client, connection, seconds, in_pod, tag, datagrams)
+        if observe:
+            observe(client, ended)
+        return ended
+
+
+def _connect(client: socket.socket, connection: Connection, seconds: float, in_pod: bool, tag: int,
+             datagrams: int) -> Attempt:
+    try:
+        client.connect((connection.address, connection.port))
+        if connection.protocol != TCP:
+            client.settimeout(seconds / datagrams)
+            for _repetition in range(datagrams - 1):
+                with suppress(socket.timeout):
+                    return _exchange(client, connection, tag)
+            return _exchange(client, connection, tag)
+    except OSError as error:
+        return _failure(client, connection, error, seconds)
+    if in_pod and connection.address != connection.source and _ends_here(client):
+        return Attempt(connection, AttemptOutcome.INTERCEPTED, "accepted by a proxy in the source pod")
+    return Attempt(connection, AttemptOutcome.ANSWERED, "connected", _largest_packet(client))
 
 
 def _failure(client: socket.socket, connection: Connection, error: OSError, seconds: float) -> Attempt:

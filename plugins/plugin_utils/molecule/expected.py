@@ -16,9 +16,10 @@ from ...module_utils.expectations.connections import (
     Unresolved,
     Viewpoint,
 )
-from ...module_utils.expectations.expectation import NODES, OUTSIDE, PODS, Expectation, unknown_via
+from ...module_utils.expectations.expectation import KEEP, NODES, OUTSIDE, PODS, Expectation, unknown_via
 from ...module_utils.expectations.layout import of_family
 from ...module_utils.expectations.results import RequestedEntry
+from ...module_utils.netfilter.model import FAMILIES
 from ...module_utils.trace.model.ranges import intersect, subtract, union
 from ...module_utils.trace.model.values import INTERNET, network_ranges
 from ..common.variables.expect_variables import requested_entry
@@ -31,6 +32,8 @@ from .services import requests_for
 
 #: A container can have none of these addresses.
 _RESERVED = {4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"), 6: ("::/8", "fe00::/7")}
+#: So many pods of a namespace connect in each family. Each needs a network namespace in the container.
+_MOST_CLIENTS = 8
 
 
 def groups_of(hosts: Mapping[str, Mapping[str, Any]]) -> dict[str, list[str]]:
@@ -54,10 +57,13 @@ class NodeExpectations:
         #: The entries that are met because their Service has no frontend for the client.
         self.unexposed: set[Expectation] = set()
         self.external_names: set[Expectation] = set()
+        #: The entries for NAMESPACE/* of whose pods only some connect.
+        self._sampled: set[Expectation] = set()
         layout, named = export.layout, export.placed_pods
         pods = layout.possible_pods_on(node.name)
         finder = ConnectionFinder(layout, Viewpoint(node.name, node.addresses, pods, list(INTERNET.values()),
-                                                    named.by_name, named.are_all, node.node_port_addresses))
+                                                    {**named.by_name, **named.by_namespace}, named.are_all,
+                                                    node.node_port_addresses))
         for entry in node.expectations:
             requested = requested_entry(entry, [node.host, node.name], groups)
             if unknown := [name for name in requested.unknown_names if name not in layout.nodes]:
@@ -70,7 +76,7 @@ class NodeExpectations:
     def _resolve(self, finder: ConnectionFinder, requested: RequestedEntry) -> None:
         entry = requested.expectation
         try:
-            for connection in finder.connections(entry, requested.other_hosts):
+            for connection in self._sample(entry, finder.connections(entry, requested.other_hosts)):
                 for single in self._with_single_addresses(connection):
                     if not single.served_by and (not single.arrives_anywhere or single.address in self._floating_ips):
                         self.connections.setdefault(entry, []).append(self._without_remote_receiver(single))
@@ -78,6 +84,14 @@ class NodeExpectations:
             self.unexposed.add(entry)
         except Unresolved as error:
             self.problems[entry] = str(error)
+
+    def _sample(self, entry: Expectation, connections: Sequence[ExpectedConnection]) -> Sequence[ExpectedConnection]:
+        sources = list(dict.fromkeys(connection.source for connection in connections))
+        chosen = {source for family in FAMILIES for source in of_family(sources, family)[:_MOST_CLIENTS]}
+        if not entry.is_of_namespace or len(chosen) == len(sources):
+            return connections
+        self._sampled.add(entry)
+        return [connection for connection in connections if connection.source in chosen]
 
     def _with_single_addresses(self, connection: ExpectedConnection) -> Iterator[ExpectedConnection]:
         for source in self._hosts_in(connection.source):
@@ -110,6 +124,8 @@ class NodeExpectations:
 
     def add(self, network: Network, checks: Checks) -> None:
         """Add a check for each connection."""
+        for entry in self._sampled:
+            checks.left_out[f"more than {_MOST_CLIENTS} pods of a namespace on one node"].add(entry.subject)
         for entry, connections in self.connections.items():
             for connection in connections:
                 if connection.protocol not in ("tcp", "udp"):
@@ -160,6 +176,9 @@ def _request(entry: Expectation, connection: ExpectedConnection, servers: Sequen
     if not entry.works:
         return {"no_reply_from": names, "times": 3}
     request = {"replies_from": names, "some_servers": True, "times": requests_for(len(set(servers)))}
+    # A pod that reaches itself is always masqueraded.
+    if entry.seen_as and all(address != connection.source for address, _port in servers):
+        request.update({"masqueraded": False} if entry.seen_as == KEEP else {"client_addresses": [entry.seen_as]})
     return request if entry.masqueraded is None else {**request, "masqueraded": entry.masqueraded}
 
 

@@ -135,8 +135,8 @@ argument_specs:
       node_expect: &node_expect
         description:
           - Connections that must work, or must not. Each entry has the keys C(from) and C(to), and can have C(works),
-            C(masqueraded), C(reaches), C(via), C(frontend), C(family) and C(name). A run that breaks one is refused.
-            Variables such as C(node_expect__edge) add entries. See docs/expectations.md.
+            C(masqueraded), C(seen_as), C(reaches), C(via), C(frontend), C(family) and C(name). A run that breaks one is
+            refused. Variables such as C(node_expect__edge) add entries. See docs/expectations.md.
         type: list
         elements: dict
       node_probe_expectations: &node_probe_expectations

@@ -86,6 +86,7 @@ class EntryDoubts:
         if target.name and not is_known and not self._audited.has_all_services:
             return f"nodenet_select may have left out {target.name}"
         addresses = self._request.named_pods.get(source, ())
-        has_ended = any(address in self._request.ended_pods for address in (source, *addresses))
+        # The other pods of a namespace still count.
+        has_ended = not entry.is_of_namespace and not {source, *addresses}.isdisjoint(self._request.ended_pods)
         is_missing = "/" in source and not as_network(source) and not addresses and self._request.has_all_pods
         return f"its client {source} does not run" if has_ended or is_missing else ""

@@ -71,6 +71,9 @@ class TriedConnection(NamedTuple):
     is_complete: bool = False
     #: Why they were not opened, or prove nothing.
     gap: str = ""
+    #: Whether their source was compared with ``seen_as``, and how it differs.
+    has_seen_source: bool = False
+    other_source: str = ""
 
     @classmethod
     def from_json(cls, fields: Mapping[str, Any]) -> TriedConnection:

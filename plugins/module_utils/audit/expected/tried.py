@@ -17,7 +17,7 @@ from ...expectations.expectation import OUTSIDE, PODS, Expectation
 from ...expectations.layout import RunObjects, of_family
 from ...expectations.results import NodePaths, RequestedEntry, as_json, from_json
 from ...expectations.trials.clients import NodeClients
-from ...expectations.trials.decision import failure_text
+from ...expectations.trials.decision import failure_text, source_text
 from ...expectations.trials.records import MOST_ENDPOINTS, EntryTargets, ExpectedTrial, Tally, TrialPhase, TrialSet
 from ...expectations.trials.sending import first_trials, later_trials
 from ...expectations.trials.targets import TargetFinder
@@ -49,7 +49,7 @@ def try_on_node(node: NodeState, objects: NodeObjects, traced: str) -> tuple[lis
 
         def choices(entry: EntryTargets, family: str) -> list[list[Source]]:
             same = [pods[address] for address in of_family(sources[entry.expectation.text], family) if address in pods]
-            if entry.expectation.source == PODS and same:
+            if same and (entry.expectation.source == PODS or entry.expectation.is_of_namespace):
                 return [[pod] for pod in same[:_MOST_CLIENTS]]
             return clients.choices(entry, family)
 
@@ -87,4 +87,4 @@ def _results(tallies: Mapping[ExpectedTrial, Tally]) -> Iterator[TriedConnection
         is_complete = target.endpoints == 1 or (target.is_searched and target.endpoints <= MOST_ENDPOINTS)
         yield TriedConnection(trial.entry, target.label, target.address, target.is_frontend, trial.source,
                               bool(tally.worked), failure_text(tally) if trial.fails(tally) else "", is_complete,
-                              tally.gap)
+                              tally.gap, bool(target.seen_as), source_text(target, tally))

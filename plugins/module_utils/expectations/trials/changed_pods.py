@@ -67,6 +67,9 @@ class ChangedPods:
             return [pods]
         # If no changed pod can connect before the write, another one still shows what the traces have missed.
         others = [pod for pod in pods if not any(pod in group for group in groups)]
+        if target.seen_as:
+            # The server may accept only the new source. A pod that has had it before must not stand in then.
+            return [*groups, others] if others and not target.is_sensitive else groups
         return [[*groups[0][:MOST_CANDIDATES - bool(others)], *others], *groups[1:]]
 
     def _groups(self, target: TrialTarget, pods: list[Source]) -> list[list[Source]]:

@@ -45,6 +45,9 @@ class NodeClients:
             return []
         if source == PODS:
             return self._by_pool(self._pods, family) or [[]]
+        if entry.expectation.is_of_namespace:
+            choices = self._with_addresses(entry.sources, family) if entry.sources else []
+            return choices or ([[]] if self._order.node in entry.client_nodes else [])
         if not entry.sources:
             return [[Source("")]] if source == NODES or is_here else []
         choices = self._with_addresses(entry.sources, family)

@@ -10,6 +10,7 @@ from typing import Protocol
 
 from ...messages import join_first
 from ...sender.attempts import family_in
+from ..expectation import KEEP
 from ..layout import of_family
 from .records import NO_ENDPOINT_LEFT, ExpectedTrial, Tally, TrialSet, TrialTarget
 
@@ -34,9 +35,15 @@ class TrialSender(Protocol):
 
 def why_broken(senders: Iterable[TrialSender]) -> str:
     """Return the connections for which a write must be undone; an empty text if it has broken none."""
-    broken = [f"{title_of(sender, trial)} worked before the write, and {failure_text(trial.after)} after it"
+    broken = [f"{title_of(sender, trial)} {_damage(trial, trial.after)}"
               for sender in senders for trial in sender.order.trials if trial.after and trial.is_broken]
     return join_first(list(dict.fromkeys(broken)), _MOST_NAMED, "; ")
+
+
+def _damage(trial: ExpectedTrial, after: Tally) -> str:
+    if after.other_source:
+        return f"{source_text(trial.target, after)} after the write"
+    return f"worked before the write, and {failure_text(after)} after it"
 
 
 def failing_services(orders: Iterable[TrialSet]) -> list[str]:
@@ -75,6 +82,12 @@ def title_of(sender: TrialSender, trial: ExpectedTrial) -> str:
                 if entry.expectation.text == trial.entry)
     protocol = "" if trial.target.protocol == "tcp" else f"/{trial.target.protocol}"
     return f"{client} to {name and f'{name} at '}{trial.target.connection('').target}{protocol}"
+
+
+def source_text(target: TrialTarget, tally: Tally) -> str:
+    """Return which source connections have had instead of the expected one; an empty text if they have had that."""
+    seen, expected = ("its own address" if text == KEEP else text for text in (tally.other_source, target.seen_as))
+    return seen and f"was seen with {seen} instead of {expected}"
 
 
 def failure_text(tally: Tally) -> str:

@@ -66,6 +66,10 @@ class TrialTarget(NamedTuple):
     #: Whether the node that has found this target has an endpoint of its Service, and whether it has its address.
     ends_here: bool = False
     is_own_address: bool = False
+    #: ``Expectation.seen_as``, if the sender's node is the last one that can change the source.
+    seen_as: str = ""
+    #: Whether the traces say that this write gives the connections that source.
+    gets_source: bool = False
 
     @property
     def is_searched(self) -> bool:
@@ -93,6 +97,8 @@ class EntryTargets(NamedTuple):
     source_node: str = ""
     #: Whether it is no entry of the user: see ``built_in.py``.
     is_built_in: bool = False
+    #: For NAMESPACE/*: the Nodes that have such pods.
+    client_nodes: Sequence[str] = ()
 
 
 class Tally(NamedTuple):
@@ -110,6 +116,8 @@ class Tally(NamedTuple):
     is_excused: bool = False
     #: Whether a DNS server has said SERVFAIL to all queries. Before a write, that counts as its answer.
     has_only_server_failures: bool = False
+    #: The source that one has had instead of ``TrialTarget.seen_as``; ``KEEP`` for the client's own address.
+    other_source: str = ""
 
     @property
     def failed_share(self) -> float:
@@ -157,6 +165,8 @@ class ExpectedTrial(NamedTuple):
         """Whether the write must be undone."""
         if self.after is None or self.target.is_moving:
             return False
+        if self.target.gets_source and self.after.other_source:
+            return True
         return self.has_worked and self.is_worse(self.after)
 
     def fails(self, tally: Tally) -> bool:
@@ -164,8 +174,10 @@ class ExpectedTrial(NamedTuple):
         return not tally.gap and tally.keeps_failing and tally.failed_share >= 1 / (3 * self.target.endpoints)
 
     def is_worse(self, later: Tally) -> bool:
-        """Return whether connections keep failing, and more of them than before the write."""
+        """Return whether connections get a new wrong source, or keep failing more often than before the write."""
         old = self.before
+        if later.other_source not in ("", old.other_source):
+            return True
         if not self.fails(later):
             return False
         was_sound = not self.fails(old) and self.target.endpoints <= MOST_ENDPOINTS

@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
 from ...sender.attempts import Attempt, AttemptOutcome, Connection
-from ...sender.packets import attempt
+from ...sender.packets import AttemptObserver, attempt
 from .records import MOST_ENDPOINTS, Tally, TrialTarget
 
 #: With eight connections for each endpoint, a round misses a dead one with a chance below 0.04 %.
@@ -42,7 +42,7 @@ _OUT_OF_TIME = Tally(gap="the time was up. Raise nodenet_commit_confirm_timeout"
 
 
 def measure(connection: Connection, target: TrialTarget, may_be_intercepted: bool, before: Tally,
-            deadline: float, is_hopeless: bool = False) -> Tally:
+            deadline: float, is_hopeless: bool = False, observe: AttemptObserver | None = None) -> Tally:
     """Return the result of all rounds. Raises ``OSError``.
 
     ``before``: the result before the write; empty in that phase. ``deadline``: a value of ``time.monotonic``.
@@ -55,7 +55,7 @@ def measure(connection: Connection, target: TrialTarget, may_be_intercepted: boo
     while (round_start := time.monotonic()) < deadline:
         size = _size(target, rounds, has_worked)
         latest = _round(connection, size, may_be_intercepted, deadline, not target.is_searched,
-                        _SHORT_TIMEOUT if is_hopeless and not rounds else _TIMEOUT)
+                        _SHORT_TIMEOUT if is_hopeless and not rounds else _TIMEOUT, observe)
         attempts += latest
         rounds += 1
         if gap := _why_undecided(attempts, has_worked):
@@ -90,14 +90,14 @@ def _size(target: TrialTarget, earlier_rounds: int, has_worked: bool) -> int:
 
 
 def _round(connection: Connection, size: int, may_be_intercepted: bool, deadline: float,
-           ends_with_answer: bool, timeout: float) -> list[Attempt]:
+           ends_with_answer: bool, timeout: float, observe: AttemptObserver | None) -> list[Attempt]:
     """Open one connection after the other, because a burst can overflow the queue of a server."""
     attempts: list[Attempt] = []
     waiting: set[Future[Attempt]] = set()
     with ThreadPoolExecutor(_AT_ONCE) as threads:
         for number in range(size):
             newest = threads.submit(attempt, connection, timeout, may_be_intercepted and number < _FEWEST,
-                                    datagrams=_DATAGRAMS)
+                                    datagrams=_DATAGRAMS, observe=observe)
             wait([newest], _PACE)
             waiting.add(newest)
             done, waiting = wait(waiting, None if len(waiting) == _AT_ONCE else 0, FIRST_COMPLETED)

@@ -13,9 +13,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.netlink import NETLINK_NETFILTER, Netlink
 from ...netfilter.model import IPV4
 from ...sender.attempts import Connection, family_in
-from ...sender.packets import open_socket
+from ...sender.packets import AttemptObserver, open_socket
 from ...sender.pods import Source, find_pods
 from .records import (
     MOST_CANDIDATES,
@@ -29,6 +30,7 @@ from .records import (
     pod_key,
 )
 from .rounds import measure
+from .seen_source import SeenSource
 
 #: With those of their rounds, this many trials stay below the usual limit of 1,024 open files.
 _AT_ONCE = 48
@@ -177,14 +179,19 @@ def _measure(trial: ExpectedTrial, source: Source, phase: str, deadline: float) 
     connection = trial.target.connection(trial.source, phase)
     before = trial.before if trial.has_worked else Tally()
 
-    def run() -> Tally:
+    def run(observe: AttemptObserver | None = None) -> Tally:
         if not trial.has_worked and not _has_route(connection):
             return Tally(gap="the client has no route to it")
         return measure(connection, trial.target, source.has_own_rules, before, deadline,
-                       trial.is_hopeless and not trial.has_worked)
+                       trial.is_hopeless and not trial.has_worked, observe)
 
     try:
-        return source.run(run)
+        if not trial.target.seen_as:
+            return source.run(run)
+        with Netlink(NETLINK_NETFILTER) as link:
+            seen = SeenSource(trial.target.seen_as, link)
+            tally = source.run(lambda: run(seen.note))
+            return tally if tally.gap else seen.added_to(tally)
     except OSError as error:
         return Tally(gap=f"no socket could be opened: {error.strerror}")
 

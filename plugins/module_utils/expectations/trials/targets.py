@@ -20,7 +20,7 @@ from ..connections import ConnectionFinder, ExpectedConnection, Unresolved
 from ..expectation import CLUSTER_IP, NODE_PORT, NODES, OUTSIDE, PODS, Expectation, as_address, as_network
 from ..layout import ClusterLayout, RunObjects, is_within, of_family
 from ..results import ExpectationRequest, RequestedEntry
-from ..viewpoint import viewpoint_of, with_node_ports
+from ..viewpoint import viewpoint_of, with_ended_pods, with_node_ports
 from .records import EntryTargets, TrialSet, TrialTarget
 
 #: Of all nodes, or all pods of a headless Service, a node tries so many: its own, then those of the next nodes by name.
@@ -43,6 +43,7 @@ class TargetFinder:
         # Without readable rules, the first address is tried. The result says so if it does not work before the write.
         with suppress(NetfilterError):
             self._view = with_node_ports(self._view, [read_all_rules(node, family)[0] for family in families])
+        self._view = with_ended_pods(self._view, node, self._layout, request)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if objects.before is not None:
             self._old = ConnectionFinder(ClusterLayout(objects.before, request.pods), self._view)
@@ -81,10 +82,11 @@ class TargetFinder:
             if gap := self._why_left_out(expectation, connection, earlier):
                 gaps.append(gap)
                 continue
-            target = self._target(expectation, connection, earlier)
+            target = self._with_source(self._target(expectation, connection, earlier), expectation)
             targets += self._from_outside(requested, target, connection, earlier) if is_outside else [target]
             if target.address in self._order.arriving:
-                targets.append(target._replace(is_moving=False, is_at_new_node=True, passes_here=False))
+                targets.append(target._replace(is_moving=False, is_at_new_node=True, passes_here=False, seen_as="",
+                                               gets_source=False))
         return entry._replace(targets=targets, gaps=list(dict.fromkeys(gaps)))
 
     def _with_sources(self, entry: EntryTargets) -> EntryTargets:
@@ -94,6 +96,9 @@ class TargetFinder:
         if "/" not in source and not as_address(source):
             return entry._replace(source_node=source)
         sources = [source] if as_network(source) else self._new.addresses_of(source)
+        if entry.expectation.is_of_namespace:
+            return entry._replace(sources=[address for address in sources if address not in self._view.ended_pods],
+                                  client_nodes=sorted({*map(self._new.node_of, sources)}))
         entry = entry._replace(sources=sources, source_node=self._new.node_of(sources[0]))
         if not entry.source_node and self._new.has_clients_outside(source) and not is_within(source, self._order.pools):
             return entry._replace(gaps=["the controller cannot use the address of a client outside"])
@@ -154,6 +159,15 @@ class TargetFinder:
         if (old.address, old.port) == (new.address, new.port):
             return target
         return target._replace(old_address=old.address, old_port=old.port)
+
+    def _with_source(self, target: TrialTarget, expectation: Expectation) -> TrialTarget:
+        """Add ``seen_as``, unless the connection enters at another node, which can change its source again."""
+        is_of_other_node = target.is_frontend and self._new.node_of(target.address) not in ("", self._node)
+        if not expectation.seen_as or expectation.source == OUTSIDE or is_of_other_node:
+            return target
+        text, order = expectation.text, self._order
+        return target._replace(seen_as=expectation.seen_as,
+                               gets_source=text in order.with_new_source and text not in order.unmet)
 
     def _followed_service(self, expectation: Expectation, connection: ExpectedConnection) -> str:
         """Return the Service of a connection, if the follower can later show that its endpoints have ended."""

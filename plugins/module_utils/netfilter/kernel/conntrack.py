@@ -252,6 +252,21 @@ def list_flows(family: str, containing: bytes = b"") -> Iterator[Flow]:
             yield flow
 
 
+def find_flow(link: Netlink, family: str, protocol: int, source: Endpoint, destination: Endpoint) -> Flow | None:
+    """Return the flow of one connection in the default zone; None if there is none. Raises ``OSError``."""
+    first = 1 if family == IPV4 else 3
+    ends = list(enumerate((source, destination)))
+    addresses = b"".join(attribute(first + position, socket.inet_pton(_FAMILY[family], address))
+                         for position, (address, _port) in ends)
+    ports = b"".join(attribute(2 + position, port.to_bytes(2, "big")) for position, (_address, port) in ends)
+    key = attribute(1 | _NESTED, addresses) + attribute(2 | _NESTED, attribute(1, bytes([protocol])) + ports)
+    try:
+        answer = link.request(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0) + attribute(_CTA_TUPLE_ORIG | _NESTED, key))
+    except FileNotFoundError:
+        return None
+    return _parse_flow(family, answer[0])
+
+
 def _dump_flows(family: str) -> list[bytes]:
     try:
         with Netlink(NETLINK_NETFILTER) as link:

@@ -15,6 +15,7 @@ from ..runtime.inner_action import load_action
 from ..terminal import show_warning
 from ..variables.blank_variables import blanks_in_cluster
 from ..variables.entry_lists import parts_of
+from ..variables.expect_variables import names_namespace
 from ..variables.host_variables import variables_by_host
 from ..variables.resolver import given_value
 from ..variables.settings import OF_NODE_CLUSTER, Variables, snapshot_options
@@ -36,8 +37,7 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
     inner.preview, start = preview, time.time()
     inner.has_mappings = arguments.get("api") is not None and any(
-        of_host.raw.get(name) for _host, of_host in variables_by_host(variables)
-        for name in (_MAPPINGS, *parts_of(_MAPPINGS, of_host.raw)))
+        _needs_pods(of_host) for _host, of_host in variables_by_host(variables))
     try:
         snapshot = dict(inner.run(task_vars=variables.raw))
     except AnsibleActionFail as error:
@@ -46,6 +46,11 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
     if blanks and "sha256" in snapshot:
         snapshot["blanks"] = [blank._asdict() for blank in blanks]
     return {**snapshot, "read_at": start} if arguments.get("api") is not None else snapshot
+
+
+def _needs_pods(of_host: Variables) -> bool:
+    return (any(map(of_host.raw.get, (_MAPPINGS, *parts_of(_MAPPINGS, of_host.raw))))
+            or names_namespace(of_host.raw, of_host.get))
 
 
 def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],

@@ -7,11 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from enum import IntEnum
+from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
-from ....module_utils.expectations.expectation import OUTSIDE, Expectation
+from ....module_utils.expectations.expectation import KEEP, OUTSIDE, Expectation
 from ....module_utils.expectations.reasons import BY_FLOATING_IP
 from ....module_utils.expectations.results import Fate, Start
+from ....module_utils.trace.model.ranges import Ranges, intersect, only
+from ....module_utils.trace.model.values import network_ranges
 from .paths import PathEnd
 
 
@@ -106,9 +109,38 @@ def _difference(expectation: Expectation, start: Start, end: PathEnd) -> Graded 
         return Graded(Grade.DIFFERENT, f"a floating IP has taken the cluster IP, and leads it to {way.receivers[0]}",
                       rule_host=end.translating_host)
     # A pod that reaches itself is always masqueraded.
-    if expectation.masqueraded in (None, way.is_masqueraded) or list(way.receivers) == [start.source]:
+    if list(way.receivers) == [start.source] or not way.source_reason:
         return None
-    return Graded(Grade.DIFFERENT, way.source_reason, rule_host=end.source_host) if way.source_reason else None
+    if expectation.masqueraded not in (None, way.is_masqueraded):
+        return Graded(Grade.DIFFERENT, way.source_reason, rule_host=end.source_host)
+    return _other_source(expectation, start, end)
+
+
+def _other_source(expectation: Expectation, start: Start, end: PathEnd) -> Graded | None:
+    way, seen = end.way, wrong_source(expectation, start, end)
+    if not seen:
+        return None
+    if way.new_source and only(seen) is None and intersect(seen, _expected_source(expectation, end)):
+        return Graded(Grade.UNKNOWN, f"it can get one of several addresses: {way.source_reason}",
+                      rule_host=end.source_host)
+    text = "the client's address"
+    if way.new_source:
+        address = (IPv6Address if ":" in start.address else IPv4Address)(seen[0])
+        text = str(address) if only(seen) is not None else f"{address} or another address"
+    return Graded(Grade.DIFFERENT, f"the server sees {text}: {way.source_reason}", rule_host=end.source_host)
+
+
+def _expected_source(expectation: Expectation, end: PathEnd) -> Ranges:
+    return end.way.sources if expectation.seen_as == KEEP else network_ranges(expectation.seen_as)
+
+
+def wrong_source(expectation: Expectation, start: Start, end: PathEnd) -> Ranges:
+    """Return the source that the receiver of a path sees, if that is not the one of ``seen_as``."""
+    way = end.way
+    if not (expectation.seen_as and way.receivers) or list(way.receivers) == [start.source]:
+        return ()
+    seen = way.new_source or way.sources
+    return () if seen == _expected_source(expectation, end) else seen
 
 
 def _if_forbidden(start: Start, end: PathEnd) -> Graded:

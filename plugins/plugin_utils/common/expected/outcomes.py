@@ -10,6 +10,7 @@ A connection that is not met afterwards is *broken*, which stops the run, in the
 2. It has failed in part before, and now also fails on a host, or for an address, where it has worked.
 3. It is forbidden, and gets through for more clients or at more addresses.
 4. It certainly fails, and its nodes get their first rules.
+5. It has had another source than ``seen_as``, and now gets a third one.
 
 The nodes only report which pods are missing. A pod that is gone does not count while the connection has another one.
 If it has none, that is a break if the old rules lead to a pod that is not known to be gone, unless the cluster itself
@@ -31,7 +32,7 @@ from typing import NamedTuple
 from ....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
 from ....module_utils.expectations.results import EntryPaths, Fate, NodePaths, Start
 from ....module_utils.trace.model.ranges import ANY, Ranges, intersect, subtract, union
-from .grades import Grade, Graded, grade_ends
+from .grades import Grade, Graded, grade_ends, wrong_source
 from .paths import FleetPaths, PathEnd
 
 #: Stands for label and grade if the receiver breaks a connection. These would depend on the senders in its batch.
@@ -183,11 +184,16 @@ class _EntryJudge:
         if not self._expectation.works and before >= Grade.PARTLY_FAILED:
             is_worse = self._opens_more(start, old_ends, new_ends)
         else:
-            is_worse = after.grade > before
+            is_worse = after.grade > before or self._gets_other_source(start, before, old_ends, new_ends)
         if is_worse or self._fails_first_write(host, after):
             yield self._blamed(host, start, after, before)
         elif self._expectation.works and after.grade > Grade.UNKNOWN and _counted(old_ends) != new_ends:
             yield from self._further_breaks(host, start, old_ends, new_ends)
+
+    def _gets_other_source(self, start: Start, before: Grade, old: Sequence[PathEnd], new: Sequence[PathEnd]) -> bool:
+        """Return whether a connection that has worked with a wrong source gets another wrong one."""
+        had, has = (union(wrong_source(self._expectation, start, end) for end in ends) for ends in (old, new))
+        return before == Grade.DIFFERENT and not start.is_new and bool(subtract(has, had))
 
     def _opens_more(self, start: Start, old: Sequence[PathEnd], new: Sequence[PathEnd]) -> bool:
         """Return whether a forbidden connection gets through for more clients, or at more addresses."""

@@ -211,7 +211,8 @@ def _after(first: PathEnd, rest: PathEnd) -> PathEnd:
     return PathEnd(deciding.host, far._replace(
         fate=deciding.way.fate, reason=deciding.way.reason, condition=near.condition or far.condition,
         translated_by=near.translated_by or far.translated_by, is_masqueraded=near.is_masqueraded or far.is_masqueraded,
-        sources=near.sources, destinations=near.destinations, source_reason=of_source.way.source_reason),
+        sources=near.sources, destinations=near.destinations, source_reason=of_source.way.source_reason,
+        new_source=far.new_source or near.new_source),
         rest.untraced, *_hosts_of_rules(first, rest, of_source))
 
 

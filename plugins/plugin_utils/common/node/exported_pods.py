@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import ansible.constants as C
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ....module_utils.expectations.expectation import Expectation, as_address
+from ....module_utils.expectations.expectation import ALL_PODS, Expectation, as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
 from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import first_names
@@ -34,6 +34,8 @@ class ExportedPods(NamedTuple):
     pools: Sequence[str] = ()
     #: The podCIDRs of all Nodes.
     networks: Sequence[str] = ()
+    #: By NAMESPACE/*: the addresses of the running pods with their own network, if its Pods were read.
+    by_namespace: Mapping[str, Sequence[str]] = {}
 
     @classmethod
     def of(cls, layout: ClusterLayout, pods: PodDirectory, endpoint_names: Mapping[str, str]) -> ExportedPods:
@@ -45,7 +47,7 @@ class ExportedPods(NamedTuple):
         return cls({node: layout.pods_on(node) for node in layout.nodes}, layout.node_by_pod,
                    {**by_name, **pods.addresses_by_name()}, pods.has_all, layout.pools,
                    [cidr for node in layout.nodes.values()
-                    for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))])
+                    for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))], _by_namespace(pods))
 
     @classmethod
     def in_file(cls, file: ReducedFile) -> ExportedPods:
@@ -63,10 +65,21 @@ class ExportedPods(NamedTuple):
         words = {word for entry in expectations
                  for word in (entry.source, entry.reaches, entry.target.name, entry.target.address)}
         named = {name: self.by_name[name] for name in words if name in self.by_name}
+        named.update({name: self._sample(self.by_namespace[name], nodes) for name in words & self.by_namespace.keys()})
         # One pod of each other node shows whether the cluster uses podCIDRs.
         addresses = words.union(*named.values(), *(own if node in nodes else own[:1]
                                                    for node, own in self.by_node.items()))
         return {address: self.node_by_address[address] for address in addresses & self.node_by_address.keys()}, named
+
+    def _sample(self, addresses: Sequence[str], nodes: Sequence[str]) -> Sequence[str]:
+        """Return those of a host's own Node, and one of each family for each other Node."""
+        if self.by_node.keys().isdisjoint(nodes):
+            return addresses
+        chosen: dict[object, str] = {}
+        for address in addresses:
+            node = self.node_by_address.get(address)
+            chosen.setdefault(address if node in nodes else (node, ":" in address), address)
+        return list(chosen.values())
 
     def destinations_of(self, expectations: Iterable[Expectation]) -> list[str]:
         """Return the addresses in the networks of pods that entries must reach."""
@@ -88,6 +101,16 @@ class ExportedPods(NamedTuple):
             if (other := self.node_by_address.get(internal, node)) != node:
                 yield (f"the floating IP {mapping.get('external')} leads to {internal}, which is a pod of {other}. "
                        f"Clients outside get replies only if their packets arrive at {other}, so set it there")
+
+
+def _by_namespace(pods: PodDirectory) -> dict[str, list[str]]:
+    by_namespace: dict[str, list[str]] = {namespace + ALL_PODS: [] for namespace in pods.namespaces}
+    for name in pods.pods:
+        namespace, pod = name.partition("/")[0], pods.find(name)
+        # Only an endpoint that lags behind shows a pod that is not complete.
+        if pods.has_all_in(namespace) and pod.is_complete:
+            by_namespace.setdefault(namespace + ALL_PODS, []).extend(pod.addresses.values())
+    return by_namespace
 
 
 def pool_networks_in(option: Any) -> list[str]:

@@ -6,9 +6,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
-from ....module_utils.expectations.expectation import Expectation, read_expectation
+from ansible.errors import AnsibleError
+
+from ....module_utils.expectations.expectation import ALL_PODS, Expectation, read_expectation
 from ....module_utils.expectations.results import RequestedEntry
 from ....module_utils.messages import short_repr
 from .entry_lists import EXPECT, parts_of
@@ -33,6 +36,16 @@ def read_expectations(names: Iterable[str], read: Callable[[str], Any]) -> list[
             raise ValueError(f"{name}: a host can have at most {_MOST_ENTRIES} expectations")
         expectations += (read_expectation(f"{name}[{index}]", entry) for index, entry in enumerate(entries))
     return list(dict.fromkeys(expectations))
+
+
+def names_namespace(raw: Mapping[str, Any], read: Callable[[str], Any]) -> bool:
+    """Return whether an entry has NAMESPACE/*, which needs the Pods. ``raw``: all variables, with their templates."""
+    text = str([raw.get(name) for name in (EXPECT, *parts_of(EXPECT, raw))])
+    # The task of the host reports an invalid list.
+    with suppress(AnsibleError, ValueError):
+        return (ALL_PODS in text or "{{" in text) and any(entry.is_of_namespace
+                                                          for entry in read_expectations(raw, read))
+    return False
 
 
 def requested_entry(expectation: Expectation, names: Sequence[str],

@@ -121,8 +121,7 @@ class _AuditedEntry:
             unknown.append(graded.reason_for(host))
         elif graded.untraced:
             unknown.append(f"not traced on {first_names(graded.untraced)}")
-        is_proven = self._is_proven(host, start, ends) and self._entry.masqueraded is None and not self._entry.reaches
-        if unknown and not is_proven:
+        if unknown and not self._is_wholly_proven(host, start, ends):
             yield host, self._unknown(unknown[0])
 
     def _excuse(self, start: Start, end: PathEnd, has_pod: bool) -> str:
@@ -141,7 +140,7 @@ class _AuditedEntry:
         """Yield a finding for each node that decides a failing path."""
         part = "in part, " if whole.grade == Grade.PARTLY_FAILED else ""
         for end, graded in self._failing(start, ends):
-            if graded.grade == Grade.FAILED and self._is_proven(host, start, [end]):
+            if self._is_refuted(host, start, end, graded):
                 outcome = "work" if self._entry.works else "fail"
                 yield host, self._unknown(f"real connections {outcome}, against the trace: {graded.reason_for(host)}")
                 continue
@@ -158,22 +157,42 @@ class _AuditedEntry:
                    if (graded := grade_ends(self._entry, start, [end])).grade > Grade.UNKNOWN and not graded.is_partial]
         return [pair for pair in failing if not pair[0].way.condition] or failing
 
-    def _is_proven(self, host: str, start: Start, ends: Sequence[PathEnd]) -> bool:
+    def _is_refuted(self, host: str, start: Start, end: PathEnd, graded: Graded) -> bool:
+        if graded.grade == Grade.FAILED:
+            return self._is_proven(host, start, [end])
+        return bool(self._entry.seen_as) and self._is_wholly_proven(host, start, [end])
+
+    def _is_wholly_proven(self, host: str, start: Start, ends: Sequence[PathEnd]) -> bool:
+        """Real connections show neither ``reaches`` nor ``masqueraded``, and a hidden dataplane can change a source."""
+        entry = self._entry
+        if entry.reaches or (self._total if entry.seen_as else entry.masqueraded is not None):
+            return False
+        return self._is_proven(host, start, ends, needs_source=bool(entry.seen_as))
+
+    def _is_proven(self, host: str, start: Start, ends: Sequence[PathEnd], needs_source: bool = False) -> bool:
         """Return whether real connections of the same client to all these destinations do what the entry says."""
         if start.client == OUTSIDE:
             return False
-        sources = (start.source, "") if start.client == NODES else (start.source,)
-        tried = [connection for connection in self._tried.get(host, ())
-                 if connection.label == start.label and connection.source in sources and not connection.gap]
+        tried = self._tried_like(host, start)
+        if needs_source:
+            tried = [connection for connection in tried if connection.has_seen_source and not connection.other_source]
         if self._entry.works:
             tried = [connection for connection in tried if connection.is_complete and not connection.failure]
         proven = union(network_ranges(connection.address) for connection in tried
                        if connection.has_worked == self._entry.works)
         return bool(proven) and not any(subtract(end.way.destinations, proven) for end in ends)
 
+    def _tried_like(self, host: str, start: Start) -> list[TriedConnection]:
+        sources = (start.source, "") if start.client == NODES else (start.source,)
+        return [connection for connection in self._tried.get(host, ())
+                if connection.label == start.label and connection.source in sources and not connection.gap]
+
     def _of_connection(self, tried: TriedConnection) -> Finding | None:
         if tried.gap:
             return self._unknown(f"not tried: {tried.gap}")
+        if tried.other_source and not self._total:
+            return self._failure(f"{tried.label}: a real connection from {tried.source or 'the node'} "
+                                 f"{tried.other_source}")
         if not (tried.failure if self._entry.works else tried.has_worked):
             return None
         outcome = tried.failure if self._entry.works else "works"

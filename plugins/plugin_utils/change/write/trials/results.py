@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .....module_utils.expectations.expectation import Expectation
-from .....module_utils.expectations.trials.decision import failure_text, title_of, why_broken
+from .....module_utils.expectations.trials.decision import failure_text, source_text, title_of, why_broken
 from .....module_utils.expectations.trials.records import (
     MOST_ENDPOINTS,
     NO_CLIENT_LEFT,
@@ -89,7 +89,7 @@ def _why_unrepeated(sender: SenderTrials, trial: ExpectedTrial) -> str:
 
 def effect_of_rollback(senders: Sequence[SenderTrials]) -> str:
     """Return whether the broken connections work again; empty if none was broken."""
-    broken = [(sender, trial) for sender, trial in _trials(senders) if trial.is_broken]
+    broken = [(sender, trial) for sender, trial in _trials(senders) if _was_sound_and_is_broken(trial)]
     if not broken:
         return ""
     failing = [(sender, trial) for sender, trial in broken if trial.again and trial.is_worse(trial.again)]
@@ -99,6 +99,11 @@ def effect_of_rollback(senders: Sequence[SenderTrials]) -> str:
     if failing or any(not trial.again or trial.again.gap for _sender, trial in broken):
         return "Whether the rollback has helped is unknown"
     return "It works again" if len(broken) == 1 else "They work again"
+
+
+def _was_sound_and_is_broken(trial: ExpectedTrial) -> bool:
+    """A rollback cannot restore a source that the connection has never had."""
+    return trial.is_broken and trial.has_worked and not trial.before.other_source
 
 
 def with_earlier_results(sender: SenderTrials, senders: Sequence[SenderTrials]) -> SenderTrials:
@@ -150,6 +155,8 @@ class _EntrySummary:
     new_nodes: list[str] = field(default_factory=list)
     unrouted: dict[str, str] = field(default_factory=dict)
     is_unmet: bool = False
+    #: Whether connections have worked whose source was compared with ``seen_as``.
+    has_seen_source: bool = False
 
     def add(self, sender: SenderTrials, trial: ExpectedTrial) -> None:
         """Count a trial. A witness may not have its rules yet, so only what has worked there counts."""
@@ -167,11 +174,21 @@ class _EntrySummary:
             self.states.add(TriedState.FAILS)
             earlier = f"is unknown before it: {trial.before.gap}" if trial.before.gap else "failed before it, too"
             self.failures.append(f"{title} {failure_text(after)} after the write, and {earlier}")
+        elif after.other_source:
+            self._add_other_source(sender, trial, after)
         else:
             self.unrouted.pop(title, None)
             self._add_working(sender, trial.target)
 
+    def _add_other_source(self, sender: SenderTrials, trial: ExpectedTrial, after: Tally) -> None:
+        """Count a wrong source that the write has not caused. A witness can get the right one in a later batch."""
+        if sender.kind != SenderKind.WITNESS:
+            self.states.add(TriedState.FAILS)
+            self.failures.append(f"{title_of(sender, trial)} {source_text(trial.target, after)} after the write, and "
+                                 "did not work as expected before it, either")
+
     def _add_working(self, sender: SenderTrials, target: TrialTarget) -> None:
+        self.has_seen_source |= bool(target.seen_as)
         if target.is_at_new_node:
             self.new_nodes.append(sender.name)
             return
@@ -211,8 +228,13 @@ class _EntrySummary:
             yield f"not tried{where}: {text}: {gap}"
         if not (self.states or self.gaps or self.unrouted):
             yield f"not tried: {text}: no client in this run sends it through a changed node"
-        if self.states and (expectation.reaches or expectation.masqueraded is not None):
+        if self.states and self._is_only_traced(expectation):
             yield f"only traced: {text}: a client cannot see its new source address, or who answers"
+
+    def _is_only_traced(self, expectation: Expectation) -> bool:
+        if expectation.seen_as and not expectation.reaches:
+            return TriedState.WORKS in self.states and not self.has_seen_source
+        return bool(expectation.reaches) or expectation.masqueraded is not None
 
     def _about_route(self, text: str) -> str:
         failures = first_of(self.unrouted.values(), "; ")
@@ -257,6 +279,8 @@ def _about_handshakes(senders: Sequence[SenderTrials]) -> list[str]:
 def _about_new_sources(senders: Sequence[SenderTrials]) -> list[str]:
     entries = _working_with_tcp(senders).intersection(
         text for sender in senders for text in sender.order.with_new_source)
+    # With seen_as, the user has named the new address.
+    entries -= {trial.entry for _sender, trial in _trials(senders) if trial.target.seen_as}
     return [f"{_ONLY_HANDSHAKE}. This run changes the address that the server sees, so an application can still "
             f"refuse it: {first_of(sorted(entries), '; ')}"] if entries else []
 

@@ -36,13 +36,18 @@ def orders_of_witnesses(writers: Sequence[TrialSet], others: Sequence[OtherHost]
     chosen: dict[str, list[EntryTargets]] = {}
     for entry in arriving_entries(writers):
         able = [other.host for other in others if entry.expectation.text in other.entries
-                and (not entry.source_node or entry.source_node in other.names)]
+                and _may_have_client(entry, other)]
         for host in sorted(able, key=lambda host: host not in chosen)[:per_entry]:
             if host in chosen or len(chosen) < _MOST_WITNESSES:
                 chosen.setdefault(host, []).append(entry)
     shared = _shared_order(writers)
     return {host: shared._replace(entries=entries, node=max(entry.source_node for entry in entries) or host)
             for host, entries in chosen.items()}
+
+
+def _may_have_client(entry: EntryTargets, other: OtherHost) -> bool:
+    nodes = {entry.source_node, *entry.client_nodes} - {""}
+    return not nodes or not nodes.isdisjoint(other.names)
 
 
 def _shared_order(writers: Sequence[TrialSet]) -> TrialSet:
@@ -53,11 +58,18 @@ def _shared_order(writers: Sequence[TrialSet]) -> TrialSet:
 
 def arriving_entries(writers: Sequence[TrialSet]) -> list[EntryTargets]:
     """Return the entries with the targets whose connections can pass a writer."""
-    # A host that is not written yet does not know the new address of a Service.
-    return _joined(entry._replace(targets=[target._replace(old_address="", old_port=0) for target in entry.targets
-                                           if target.passes_here])
+    return _joined(entry._replace(targets=[_for_witness(target) for target in entry.targets if target.passes_here])
                    for order in writers for entry in order.entries
                    if entry.expectation.source != OUTSIDE and not entry.is_built_in)
+
+
+def _for_witness(target: TrialTarget) -> TrialTarget:
+    """A host that is not written yet has neither the new address of a Service, nor its own new source.
+
+    It does not see what a writer makes of the source at its node port.
+    """
+    seen_as = "" if target.is_frontend and target.is_own_address else target.seen_as
+    return target._replace(old_address="", old_port=0, seen_as=seen_as, gets_source=False)
 
 
 def _joined(entries: Iterable[EntryTargets]) -> list[EntryTargets]:

@@ -1,0 +1,55 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads from the node's connection tracking which source a real connection has had. Its client cannot see that."""
+
+from __future__ import annotations
+
+import socket
+import threading
+
+from ...netfilter.kernel.conntrack import find_flow
+from ...netfilter.kernel.netlink import Netlink
+from ...sender.attempts import TCP, Attempt, AttemptOutcome, family_in
+from ..expectation import KEEP, as_address
+from .records import Tally
+
+_REPLIES = (AttemptOutcome.ANSWERED, AttemptOutcome.SERVER_FAILURE)
+
+
+class SeenSource:
+    """Compares the connections of one trial with ``seen_as``."""
+
+    def __init__(self, seen_as: str, link: Netlink) -> None:
+        """``link``: a socket for netfilter in the node's namespace. The threads that connect are in that of a pod."""
+        self._seen_as, self._link, self._lock = seen_as, link, threading.Lock()
+        self._other = self._error = ""
+
+    def note(self, client: socket.socket, ended: Attempt) -> None:
+        """Look a connection up. One that has failed counts, too, because a server can drop a wrong source."""
+        connection, (address, port) = ended.connection, client.getsockname()[:2]
+        protocol = socket.IPPROTO_TCP if connection.protocol == TCP else socket.IPPROTO_UDP
+        try:
+            with self._lock:
+                flow = find_flow(self._link, family_in(connection.address), protocol, (address, port),
+                                 (connection.address, connection.port))
+        except OSError as error:
+            self._error = f"the node's connection tracking table could not be read: {error.strerror}"
+            return
+        if flow:
+            # A pod that reaches itself is always masqueraded.
+            if flow.reply_source[0] != address:
+                self._compare(as_address(address), as_address(flow.reply_destination[0]))
+        elif ended.outcome in _REPLIES:
+            # Netfilter translates only what it tracks.
+            self._compare(as_address(address), as_address(address))
+
+    def _compare(self, own: str, seen: str) -> None:
+        if seen != (own if self._seen_as == KEEP else self._seen_as):
+            self._other = max(self._other, KEEP if seen == own else seen)
+
+    def added_to(self, tally: Tally) -> Tally:
+        """Return a result with what its connections have shown."""
+        if self._error and not (self._other or tally.keeps_failing):
+            return Tally(gap=self._error)
+        return tally._replace(other_source=self._other)

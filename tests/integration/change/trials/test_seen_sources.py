@@ -1,0 +1,128 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""``NAMESPACE/*`` and ``seen_as`` in the review, the trials and the audit, with real connections."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import ExitStack
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import trials
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import (
+    ExpectationRequest,
+    RequestedEntry,
+    as_json,
+    from_json,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials import rounds
+from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import TrialSet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.results import (
+    summarise_trials,
+    why_not_confirmed,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
+from support.networks.path_network import FAR, INTERNAL, POD
+from support.networks.tried_site import NODE_PORT, TriedSite, pods, target
+from support.samples.builders import running_pod
+
+#: Further addresses of node1.
+OWN, OTHER = ({version: INTERNAL[version].format(number) for version in (4, 6)} for number in (8, 9))
+
+
+class SiteWithPods(TriedSite):
+    pods = (*(running_pod(f"shop/pod{number}", f"node{number}", *pods(number)) for number in (1, 2)),
+            running_pod("other/pod3", "node3", *pods(3)))
+
+    def objects(self):
+        return [*super().objects(), *self.pods]
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    monkeypatch.setattr(rounds, "_LASTING", 0)
+    monkeypatch.setattr(rounds, "_ROUND_INTERVAL", 0)
+    monkeypatch.setattr(rounds, "_TIMEOUT", 0.3)
+    with ExitStack() as stack:
+        created = SiteWithPods(stack, tmp_path)
+        for address in (*OWN.values(), *OTHER.values()):
+            created.hosts["node1"].ip("addr", "add", address, "dev", "eth0",
+                                      *(["nodad", "preferred_lft", "0"] if ":" in address else []))
+        yield created
+
+
+def translate(site, address, version=4):
+    """Let another program give the connections to the server a source; none for None."""
+    family = "ip" if version == 4 else "ip6"
+    rule = f"{family} daddr {FAR[version]} snat to {address}" if address else ""
+    site.hosts["node1"].exec("nft", "-f", "-", text=f"""add table {family} other; delete table {family} other
+        table {family} other {{ chain out {{ type nat hook postrouting priority 50; {rule}
+        }}
+        }}""")
+
+
+def run_phase(site, order, phase, **arguments):
+    result = site.hosts["node1"].run_module(trials, {"order": as_json(order), "phase": phase, **arguments})
+    assert not result.get("failed"), result
+    return from_json(result["order"])
+
+
+def before(site, entry, **order):
+    """``order``: the fields that list the entry."""
+    expectation, exported = read_expectation("entry", entry), Export(site.objects()).placed_pods
+    names = ["node1"]
+    request = ExpectationRequest([RequestedEntry(expectation)], names, *exported.needed_by([expectation], names))
+    path = site.fleet.write("next.json", {"kind": "List", "items": site.objects()})
+    options = {"cluster": str(path), "remote_src": True, "state_dir": str(site.fleet.state_dir("node1"))}
+    return run_phase(site, TrialSet(60, **{name: [expectation.text] for name in order}), "before",
+                     expectations=request.as_argument("kube_nat_chains", options))
+
+
+def after(site, order):
+    senders = [SenderTrials(SenderKind.WRITER, "node1", run_phase(site, order, "after"), ["before", "after"])]
+    return why_not_confirmed(senders), " ".join(summarise_trials(senders))
+
+
+@pytest.mark.parametrize(("version", "port"), [(4, "5432"), pytest.param(6, "54/udp", marks=pytest.mark.slow)])
+def test_a_write_after_which_the_source_is_wrong_is_not_confirmed(site, version, port):
+    site.servers.start(site.hosts["router"], FAR[version], 54, socket.SOCK_DGRAM)
+    own, other = OWN[version], OTHER[version]
+    entry = {"from": "shop/*", "to": target(FAR[version], port), "seen_as": own}
+    translate(site, own, version)
+    was_right = before(site, entry)
+    assert [trial.source for trial in was_right.trials] == [POD[version].format(1)]
+    problem, summary = after(site, was_right)
+    assert not problem and "1 works" in summary and "only traced" not in summary
+    translate(site, None, version)
+    assert f"was seen with its own address instead of {own} after the write" in after(site, was_right)[0]
+    assert after(site, before(site, entry, with_new_source=True))[0]
+    was_wrong, kept = before(site, entry), before(site, {**entry, "seen_as": "keep"})
+    problem, summary = after(site, was_wrong)
+    assert not problem and "warning" in summary and "1 failing before and after" in summary
+    translate(site, other, version)
+    assert f"{other} instead of {own}" in after(site, was_wrong)[0]
+    assert f"{other} instead of its own address" in after(site, kept)[0]
+
+
+@pytest.mark.slow
+def test_a_server_that_drops_each_other_source_excuses_no_wrong_one(site):
+    site.hosts["router"].iptables("-I", "INPUT", "-p", "tcp", "!", "-s", OWN[4], "-j", "DROP")
+    order = before(site, {"from": "shop/*", "to": target(FAR[4], 5432), "seen_as": OWN[4]}, with_new_source=True)
+    translate(site, OTHER[4])
+    assert f"{OTHER[4]} instead of {OWN[4]}" in after(site, order)[0]
+    translate(site, OWN[4])
+    assert not after(site, order)[0]
+
+
+@pytest.mark.slow
+def test_no_source_is_judged_that_the_node_does_not_decide(site):
+    problem, summary = after(site, before(site, {"from": "shop/*", "to": f"node2:{NODE_PORT}",
+                                                 "seen_as": INTERNAL[4].format(2)}, with_new_source=True))
+    assert not problem and "1 works" in summary and "only traced" in summary
+    # One endpoint is the client itself.
+    problem, summary = after(site, before(site, {"from": "shop/*", "to": "shop/web", "frontend": "cluster_ip",
+                                                 "seen_as": "keep"}, with_new_source=True))
+    assert not problem and "1 works" in summary
