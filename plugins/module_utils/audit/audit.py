@@ -31,6 +31,7 @@ from .diagnosed import diagnose_node
 from .entry_effects import effect_findings
 from .incomplete import audit_incomplete
 from .kept_proxy import PROXY
+from .link_answers import answer_findings
 from .old_export import judge_export
 from .unmatched import Unmatched, find_unmatched
 from .unused import UNUSED_NOT_COMPARED
@@ -128,7 +129,7 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     audits = [_audit_module(comparison, reads, changes if _is_affected(comparison, changes) else None,
                             expects_changes, comparison is diagnosed) for comparison in comparisons]
     audits = list(map(partial(_with_proxy_state, node), audits, comparisons))
-    audits = [_with_effects(audited, comparison, audits, node) if comparison is diagnosed else audited
+    audits = [_with_effects(audited, comparison, audits, node, comparisons) if comparison is diagnosed else audited
               for comparison, audited in zip(comparisons, audits)]
     audits = [*left_out, *(_with_writer(_with_follower(audited, node), node) for audited in audits)]
     if audits and (unreported := _unreported(node.warnings, audits)):
@@ -167,13 +168,14 @@ def _with_proxy_state(node: NodeState, audited: ModuleAudit, comparison: Compari
 
 
 def _with_effects(audited: ModuleAudit, comparison: Comparison, audits: Sequence[ModuleAudit],
-                  node: NodeState) -> ModuleAudit:
+                  node: NodeState, comparisons: Sequence[Comparison]) -> ModuleAudit:
     """Return the audit that has the diagnosis, with the findings about the effects of Calico's entries."""
     if all(other.result.error for other in audits):
         return audited
     summary, params = dict(audited.summary or {}), comparison.params
     compared = next((other.result for other in audits if other.module == "floating_ip"), None)
     findings = effect_findings(node, audited.diagnosis, compared, summary)
+    findings += answer_findings(node, comparisons, summary)
     if summary and NODE not in summary:
         summary[NODE] = own_node_name(node, params, comparison.objects or ())
     return audited._replace(of_entries=findings, summary=summary)

@@ -9,10 +9,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from ..cluster.input import with_one_file
 from ..cluster.lenient import value_at
 from ..felix.address_names import FLOATING_IPS, POOLS
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
+from ..felix.floating_ips.link_answers import LINK_ANSWERS
+from ..felix.options import FloatingIPOptions
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
@@ -32,6 +35,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
+from .answered_addresses import answers_for_verdict
 from .joint_plans import ModuleRun, begin_whole_run, entries_in, plan_in_order
 from .run_module import validated_run
 
@@ -64,10 +68,17 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     entries: dict[str, Any] = {}
     if effects is not None:
         entries = {EFFECTS: node_effects(whole.node, whole.changes, effects["sysctls"]).to_text(),
-                   "moves_jump": bool(runs) and any(map(_moves_jump, whole.changes))}
+                   "moves_jump": bool(runs) and any(map(_moves_jump, whole.changes)),
+                   LINK_ANSWERS: _link_answers(whole, runs, result)}
     if expectations:
         entries.update(_expected(whole, expectations, source[0], list(result["after"].get(POOLS, ())), bool(runs)))
     return {**result, **entries}
+
+
+def _link_answers(whole: WholeRun, runs: Sequence[ModuleRun], result: OutlookFields) -> list[list[Any]]:
+    options = next((FloatingIPOptions.from_params(with_one_file(params), True) for definition, params in runs
+                    if definition.options is FloatingIPOptions), None)
+    return list(map(list, answers_for_verdict(whole.node, result["after"].get(FLOATING_IPS, ()), options)))
 
 
 def _compared_changes(whole: WholeRun, planned: Sequence[RunPlan], is_joint: bool,

@@ -16,6 +16,7 @@ from ..netfilter.plan.sets import ipset_family
 from ..netfilter.rules.save_format import Dump
 from ..node_state.check_mode import CheckModeState
 from ..node_state.part import Part
+from ..node_state.parts.announcements import ANNOUNCEMENTS
 from ..node_state.state import NodeState
 from .dataplane import DataplanePlan
 from .iptables.change import PlannedChange
@@ -143,3 +144,10 @@ class AssumedState(AfterPlans, _OtherState):
     def __init__(self, real: NodeState) -> None:
         super().__init__()
         self._real = real
+
+    def has(self, part: Part[Any]) -> bool:
+        """Announcements follow from the rules, so those of the real node say nothing about this state."""
+        return part is not ANNOUNCEMENTS and super().has(part)
+
+    def read(self, part: Part[_Value]) -> _Value:
+        return part.from_json(part.unknown) if part is ANNOUNCEMENTS else super().read(part)

@@ -12,6 +12,8 @@ from typing import Any, NamedTuple
 HARMS = "nodenet_harms"
 #: Their kinds. The last two are also their subjects.
 BRIDGE, EXTERNAL_IP, OLDER, BLOCKED_CLIENTS = "bridge", "external IP", "older-objects", "blocked-clients"
+#: Another machine answers for an address that the node would announce. The controller finds it, from all nodes.
+ANSWERED = "answered address"
 
 
 class NodeHarm(NamedTuple):

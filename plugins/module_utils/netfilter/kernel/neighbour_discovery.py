@@ -71,7 +71,7 @@ def who_answers(places: Sequence[LinkAddress], needs_all: bool = True) -> dict[s
             sockets = {key: cleanup.enter_context(_open(*key))
                        for key in {(place.link, ":" in place.address) for place in places}}
             for _round in range(_ROUNDS if places else 0):
-                for place in places:
+                for place in (place for place in places if needs_all or not answers[place.address]):
                     _ask(sockets[place.link, ":" in place.address], place)
                 for address, mac in _answers(list(sockets.values())):
                     if address in answers and mac not in own_macs:

@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Joins what the nodes have traced for their pools, floating IPs and blocked ranges.
 
-A node judges its own entries. Only all nodes together show three more reasons why a floating IP is without effect: the
-pods of another node cannot reach it, another node holds its address, or its pod runs on a node without its mapping.
+A node judges its own entries. Only all nodes together show four more reasons why a floating IP is without effect: the
+pods of another node cannot reach it, another node holds its address, its pod runs on a node without its mapping, or
+nobody answers for it in the node's subnet.
 The work grows with the number of entries and with that of hosts, and not with their product.
 """
 
@@ -24,6 +25,7 @@ from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.model.ranges import contains, members
 from ....module_utils.trace.model.values import network_ranges
 from ...common.report.traffic import Change
+from .announcements import FleetAnswers
 from .evidence import HostEvidence
 from .floating_ips import FleetFloatingIP
 
@@ -38,6 +40,7 @@ class EffectCause(TextEnum):
     MAPPING_LACKS = "mapping lacks"
     #: Its pod runs on a node whose mappings the run has not read.
     NODE_UNREAD = "node unread"
+    UNANSWERED = "unanswered"
 
 
 class MissingEffect(NamedTuple):
@@ -58,7 +61,7 @@ def missing_effects(hosts: Mapping[str, HostEvidence], floating_ips: Sequence[Fl
     own = [MissingEffect(effect, EffectCause.OWN_RULES, host) for host, evidence in hosts.items()
            for effect in evidence.effects.entries if effect.state != EffectState.IN_EFFECT]
     fleet = _FleetAddresses(hosts, floating_ips, own)
-    return [*own, *fleet.stopped_pods(), *fleet.held_addresses(), *fleet.lacking_mappings()]
+    return [*own, *fleet.stopped_pods(), *fleet.held_addresses(), *fleet.lacking_mappings(), *fleet.unanswered()]
 
 
 class _FleetAddresses:
@@ -121,6 +124,15 @@ class _FleetAddresses:
             for address in evidence.outlook.addresses if evidence.outlook else ():
                 if address in self._served and host not in self._served[address].after:
                     yield MissingEffect(_floating_ip(address), EffectCause.ADDRESS_HELD, host)
+
+    def unanswered(self) -> Iterator[MissingEffect]:
+        """Yield the floating IPs of a host's subnet for which nobody will answer. A router can have a route for one."""
+        for host, answer in FleetAnswers(self._hosts).unanswered():
+            floating = self._served.get(answer.address)
+            if floating and host in floating.after:
+                state = EffectState.UNKNOWN if answer.is_routed or floating.is_routed else EffectState.WITHOUT_EFFECT
+                reason = f"{answer.silence}. Set announce: true, unless all its clients have a route to the node"
+                yield MissingEffect(_floating_ip(answer.address, state, reason), EffectCause.UNANSWERED, host)
 
     def lacking_mappings(self) -> Iterator[MissingEffect]:
         """Yield the floating IPs that get no rule, although their pod runs."""

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
+from ....module_utils.felix.floating_ips.link_answers import LINK_ANSWERS, LinkAnswer
 from ....module_utils.reconcile.node_harm import NodeHarm
 from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
@@ -78,6 +79,7 @@ class JointResult(NamedTuple):
     mappings: HostMappings | None = None
     #: Whether the run moves a rule within a built-in chain.
     moves_jump: bool = False
+    link_answers: Sequence[LinkAnswer] = ()
 
     @classmethod
     def of(cls, result: Mapping[str, Any]) -> JointResult:
@@ -90,7 +92,7 @@ class JointResult(NamedTuple):
             node, addresses, elsewhere = result[MAPPINGS]
             mappings = HostMappings(node, frozenset(addresses), elsewhere)
         return cls(result.get("traffic"), outlook, paths, error_of(result), result.get(TRIABLE, 0), effects, mappings,
-                   bool(result.get("moves_jump")))
+                   bool(result.get("moves_jump")), [LinkAnswer(*fields) for fields in result.get(LINK_ANSWERS, ())])
 
 
 class HostEvidence(NamedTuple):
@@ -121,6 +123,8 @@ class HostEvidence(NamedTuple):
     #: None if they are unknown.
     mappings: HostMappings | None = None
     edits: RunEdits = RunEdits()
+    #: Who answers ARP or neighbour discovery for its floating IPs.
+    link_answers: Sequence[LinkAnswer] = ()
 
     @property
     def floating_ips(self) -> Collection[str]:
@@ -138,7 +142,8 @@ class HostEvidence(NamedTuple):
         return cls(gate, traffic, list(_gaps(modules, joint, traffic)), joint.outlook, bool(joint.error), shown,
                    node_port_options, joint.paths, is_retired(modules), _lockouts(modules),
                    [harm for module in modules for harm in module.harms],
-                   effects=joint.effects, mappings=_mappings(modules, joint), edits=RunEdits.of(modules))
+                   effects=joint.effects, mappings=_mappings(modules, joint), edits=RunEdits.of(modules),
+                   link_answers=joint.link_answers)
 
 
 def _mappings(modules: Sequence[ModuleResult], joint: JointResult) -> HostMappings | None:

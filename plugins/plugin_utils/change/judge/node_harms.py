@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ....module_utils.reconcile.node_harm import BLOCKED_CLIENTS, BRIDGE, EXTERNAL_IP, OLDER, NodeHarm
+from ....module_utils.reconcile.node_harm import ANSWERED, BLOCKED_CLIENTS, BRIDGE, EXTERNAL_IP, OLDER, NodeHarm
 from .cause import Cause
 
 CAUSE_OF_KIND = {BRIDGE: Cause.EDIT, EXTERNAL_IP: Cause.CLAIM, OLDER: Cause.OLDER_OBJECTS,
@@ -14,4 +14,6 @@ CAUSE_OF_KIND = {BRIDGE: Cause.EDIT, EXTERNAL_IP: Cause.CLAIM, OLDER: Cause.OLDE
 
 def title_of(harm: NodeHarm) -> str:
     """Return the title of its entry in the summary."""
+    if harm.kind == ANSWERED:
+        return f"floating IP {harm.subject}"
     return f"bridge {harm.subject}" if harm.kind == BRIDGE else harm.subject

@@ -9,8 +9,9 @@ another host takes over is none, and neither is an entry that had no effect befo
 On each of its hosts, a harm gets the first ruling that applies:
 
 1. *Accepted*, if an accepted name covers it, and a pinned plan, if there is one, has shown it.
-2. *Refused*, if the host refuses its kind, or under the default gate its cause: see ``attribution.py``. Lockouts and
-   broken expectations need no gate. Neither does the loss of a floating IP that the plan of a strict window lacks.
+2. *Refused*, if the host refuses its kind, or under the default gate its cause: see ``attribution.py``. Lockouts,
+   broken expectations and a second answer for an announced address need no gate. Neither does the loss of a floating
+   IP that the plan of a strict window lacks.
 3. *Reported* otherwise.
 
 One refused harm stops all hosts. For example, a run removes shop/web and shop/cart, with ``node_refuse: [losses]`` and
@@ -37,6 +38,7 @@ from ...common.expected.outcomes import ExpectationResult, judge_expectations
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
+from .announcements import FleetAnswers
 from .attribution import HostCauses, causes_by_host
 from .cause import Cause, worst
 from .entry_effects import MissingEffect, is_among, missing_effects, reason_of
@@ -208,7 +210,7 @@ def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remar
     expectations = _expectations(hosts, other_paths or {}, moved)
     causes = causes_by_host(hosts, witnesses, is_preview=remarks is not None)
     harms = [*(harm._replace(hosts=(host,)) for host in hosts for harm in _of_host(hosts[host], moved, causes[host])),
-             *_of_expectations(expectations),
+             *_of_expectations(expectations), *_of_announcements(hosts),
              *(harm for floating in floating_ips for harm in _of_floating_ip(floating, causes)),
              *(harm for remark, its_hosts in (remarks or {}).items()
                for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
@@ -230,6 +232,12 @@ def _of_expectations(results: Iterable[ExpectationResult]) -> Iterator[Harm]:
             risk = Risk.UNKNOWN if result.grade == Grade.UNKNOWN else Risk.LOSS
             yield Harm(risk, result.subject, (), f"{result.text}: {result.scope}", hosts=(result.host,),
                        broken=result._replace(host="", client=""))
+
+
+def _of_announcements(hosts: Mapping[str, HostEvidence]) -> Iterator[Harm]:
+    for host, harm in FleetAnswers(hosts).conflicts():
+        yield Harm(Risk.LOSS if harm.is_certain else Risk.UNKNOWN, harm.subject, (), harm.reason, hosts=(host,),
+                   of_node=harm)
 
 
 def _unused_entries(hosts: Mapping[str, HostEvidence], used: Collection[str]) -> dict[str, list[str]]:

@@ -21,6 +21,7 @@ from ....module_utils.expectations.results import (
     module_with_objects,
 )
 from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.felix.floating_ips.link_answers import LINK_ANSWERS, LinkAnswer
 from ....module_utils.felix.ip_pools import read_pools
 from ....module_utils.reconcile.context import OFFER
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
@@ -33,6 +34,7 @@ from ...common.variables.settings import KUBE_PROXY, Options
 from ..journal.entries import enter
 from ..journal.records import RolledBackAlone
 from ..journal.written import note_addresses
+from ..judge.announcements import without_later_hosts
 from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
 from ..judge.losses import node_traffic
@@ -223,10 +225,19 @@ class NodeModules:
             return outlook
         mapped = self.export.mapped_pods(self.sent)
         outlook = {**outlook, MAPPINGS: self.export.mappings(self.sent, mapped)}
+        answers = [LinkAnswer(*fields) for fields in outlook.get(LINK_ANSWERS, ())]
+        if any(answer.old_nodes for answer in answers):
+            outlook[LINK_ANSWERS] = list(map(list, without_later_hosts(answers, self._later_batches())))
         if outlook["pods"]:
             outlook["pods"] = places_by_objects(outlook["pods"], self.host, self.sent.values())
             outlook["pod_names"] = mapped.names(outlook["after"][FLOATING_IPS])
         return outlook
+
+    def _later_batches(self) -> list[str]:
+        """Return the hosts that ``serial`` puts after the batch of this one."""
+        hosts, batch = (list(map(str, self.steps.task_vars.get(name, ())))
+                        for name in ("ansible_play_hosts", "ansible_play_batch"))
+        return hosts[hosts.index(batch[-1]) + 1:] if batch and batch[-1] in hosts else []
 
     def with_causes(self, results: Mapping[str, dict[str, Any]],
                     outlook: Mapping[str, Any] | None) -> dict[str, dict[str, Any]]:

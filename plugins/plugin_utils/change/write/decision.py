@@ -9,6 +9,7 @@ from ansible.errors import AnsibleActionFail
 
 from ...common.report.values import first_of
 from ...common.terminal import show_warning
+from ..judge.announcements import without_judged
 from ..judge.verdict import Ruling, Verdict, judge
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError, compare_input, node_plan, refuse_obstacles, step_errors
@@ -50,6 +51,7 @@ def judge_again(modules: NodeModules) -> HostChanges:
 def _judge_alone(changes: HostChanges, earlier: HostChanges, review: str) -> Verdict:
     """Return the verdict about one host. Its paths are joined with the others' again if they have changed."""
     host, evidence, store = changes.host, changes.evidence(), ReviewStore.read()
+    evidence = evidence._replace(link_answers=without_judged(evidence.link_answers, earlier.joint.link_answers))
     taken_over, use = store.verdict_notes.taken_over, store.use(review)
     if evidence.paths == earlier.joint.paths:
         return judge({host: evidence._replace(paths=None)}, taken_over=taken_over, witnesses=noted_witnesses)

@@ -13,7 +13,7 @@ from ansible.utils.display import Display
 from ....module_utils.diagnosis.check import failure_of, tracebacks_to
 from ....module_utils.diagnosis.summary import Summary
 from ....module_utils.finding import Finding, merge_subjects
-from . import agents, egress, floating_ips, mtu, old_export, tunnel_ends
+from . import agents, announcements, egress, floating_ips, mtu, old_export, tunnel_ends
 from .check import AcrossCheck, Summaries
 from .expectations import expectation_findings
 
@@ -23,6 +23,7 @@ CHECKS: tuple[AcrossCheck, ...] = (
     egress.CHECK,
     agents.CHECK,
     floating_ips.CHECK,
+    announcements.CHECK,
     old_export.CHECK,
 )
 

@@ -19,7 +19,7 @@ from .check import AcrossCheck, Summaries
 
 FLOATING_IP_TAKEN = Code(
     "floating-ip-taken", BROKEN, "a floating IP is an address of a node that has no rule for it",
-    "Move the address to the node of its pod, or remove it from the other node and route it")
+    "Remove the address from the other node, and set announce: true in its mapping or route it to the node of its pod")
 
 
 def _run(summaries: Summaries) -> Iterator[tuple[str, Finding]]:

@@ -1,0 +1,69 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Asks, before a write, whether another machine answers for an address that the node would begin to announce."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+
+from ..cluster.input import cluster_objects
+from ..felix.floating_ips.link_answers import LinkAnswer, ask_links, with_old_nodes
+from ..felix.floating_ips.objects import named_mappings
+from ..felix.options import FloatingIPOptions
+from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import TABLE, announced_in
+from ..node_state.parts.announcements import ANNOUNCEMENTS
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.node_rules import nftables_tables
+
+#: Each takes a second. In that time, the same task can withdraw the address on its old node.
+_ATTEMPTS = 5
+
+
+def answers_for_verdict(planned: NodeState, floating_ips: Iterable[str],
+                        options: FloatingIPOptions | None) -> list[LinkAnswer]:
+    """Return the answers for an outlook. ``planned``: the node with the rules that the run leaves.
+
+    ``options``: None if the run leaves the floating IPs as they are.
+    """
+    if options is None:
+        kept = [announcement.address for announcement in planned.read(ANNOUNCEMENTS) if announcement.is_complete]
+        return ask_links(planned, floating_ips, kept)
+    desired = {address for family in planned.families()
+               for address in announced_in(nftables_tables(planned, family, [TABLE]).get(TABLE))}
+    return _with_moved_pods(planned, ask_links(planned, floating_ips, desired), options)
+
+
+def refuse_answered(addresses: Collection[str], options: FloatingIPOptions, context: RunContext) -> None:
+    """Raise ``NetfilterError`` if a user's task must not begin to announce these addresses.
+
+    A task does not know what it does on other nodes. If the pod of a mapping has come here from the Node that answers,
+    that Node serves nobody, so this is only a warning.
+    """
+    taken: list[LinkAnswer] = []
+    for _attempt in range(1 if options.check_mode else _ATTEMPTS):
+        taken = [answer for answer in ask_links(context.node, (), addresses)
+                 if answer.will_announce and (answer.others or answer.error)]
+        if not taken:
+            return
+    for answer in _with_moved_pods(context.node, taken, options):
+        if machines := [mac for mac in answer.others or () if mac not in answer.old_nodes]:
+            reason = f"{answer.address} cannot be announced, because {', '.join(machines)} already answers for it"
+            raise NetfilterError(f"{reason} on {answer.link}. Nothing was written. Free the address first. If this is "
+                                 "intended, give the task refuse: []")
+        if answer.error:
+            raise NetfilterError(f"{answer.error}. Nothing was written. To announce without that, give the task "
+                                 "refuse: []")
+        context.warnings.append(f"the Node {', '.join(sorted(answer.old_nodes.values()))} still answers for "
+                                f"{answer.address}, although its pod is here. Run the task there, too")
+
+
+def _with_moved_pods(node: NodeState, answers: Sequence[LinkAnswer], options: FloatingIPOptions) -> list[LinkAnswer]:
+    if not any(answer.begins and answer.others for answer in answers):
+        return list(answers)
+    named = {mapping.external.text for mapping in named_mappings(options.mappings or (), [])}
+    objects = (cluster_objects(options, None, []) or ()) if named else ()
+    return [with_old_nodes(node, answer, objects) if answer.begins and answer.others and answer.address in named
+            else answer for answer in answers]

@@ -1,0 +1,136 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Asks a node's links who answers ARP or neighbour discovery for its floating IPs, for reviews, tasks and audits.
+
+Only a floating IP that is announced, or that lies in a subnet of the node, causes a packet. The router's table is
+unknown, so an address for which nobody answers can still work through a route to the node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from ipaddress import ip_address
+from typing import Any, NamedTuple
+
+from ...cluster.inside import ClusterAddresses
+from ...cluster.lenient import mappings_among, value_at
+from ...messages import one_line
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.conntrack import list_flows
+from ...netfilter.kernel.neighbour_discovery import LinkAddress, who_answers
+from ...netfilter.kernel.routes import PAIRS
+from ...netfilter.rules.addresses import family_of
+from ...node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, place_towards
+from ...node_state.parts.network import NETWORK, Network
+from ...node_state.state import NodeState
+
+#: The key of these answers in an outlook, and among the facts of a node state.
+LINK_ANSWERS = "link_answers"
+
+
+class LinkAnswer(NamedTuple):
+    """Who answers for one address, as one node sees it."""
+
+    address: str
+    link: str
+    #: Those with which the node answers on this link. Some modes of a bond use the MACs of its ports.
+    own_macs: Sequence[str]
+    #: Whether the node announces the address now, and whether it does so after the run.
+    announces: bool
+    will_announce: bool
+    #: The MACs of the other machines that answer; None if the node has not asked.
+    others: Sequence[str] | None = None
+    #: Why it could not ask.
+    error: str = ""
+    #: If nobody answers: whether the node has a route for the single address, which BGP can spread, or tracks a
+    #: connection that has arrived for it from the link.
+    is_routed: bool = False
+    #: The Node behind each of ``others`` that may give the address up, because the pod that it names is here now.
+    old_nodes: Mapping[str, str] = {}
+
+    @property
+    def begins(self) -> bool:
+        """Whether the node begins to announce the address."""
+        return self.will_announce and not self.announces
+
+    @property
+    def silence(self) -> str:
+        """Says that nobody answers, without the address."""
+        return (f"it is in the subnet of {self.link}, where nobody answers "
+                f"{'neighbour solicitations' if ':' in self.address else 'ARP'} for it")
+
+
+def ask_links(node: NodeState, floating_ips: Iterable[str], desired: Collection[str],
+              asks_again: bool = False) -> list[LinkAnswer]:
+    """Return the answers for some floating IPs of a live node, and for all that it announces or will announce.
+
+    ``desired``: those that it will announce. ``asks_again``: also ask for those that it announces already.
+    """
+    current = {announcement.address for announcement in node.read(ANNOUNCEMENTS) if announcement.is_complete}
+    announced = current.union(desired)
+    addresses = sorted(announced.union(floating_ips))
+    if not addresses:
+        return []
+    network = node.read(NETWORK)
+    places = [place for address in addresses
+              if (place := place_towards(network, address) if address in announced else _open_place(node, address))]
+    asked = [place for place in places if asks_again or place.address not in current.intersection(desired)]
+    others, error = _other_machines(network, asked, any(place.address in desired for place in asked))
+    return [LinkAnswer(place.address, place.link, _own_macs(network, place.link), place.address in current,
+                       place.address in desired, others.get(place.address), error if place in asked else "",
+                       others.get(place.address) == [] and place.address not in desired and _is_routed(node, place))
+            for place in places]
+
+
+def _open_place(node: NodeState, address: str) -> LinkAddress | None:
+    """Return where to ask for an address that the node does not announce; None if it need not be answered by others."""
+    network = node.read(NETWORK)
+    place = place_in_subnet(network, address)
+    if not place or network.links[place.link].is_down or ip_address(address).is_link_local:
+        return None
+    return None if address in node.addresses() else place
+
+
+def _other_machines(network: Network, places: Sequence[LinkAddress],
+                    needs_all: bool) -> tuple[dict[str, list[str]], str]:
+    """Return the MACs by address, and why they are unknown. The node can have a second link on the same segment."""
+    own = {link.mac for link in network.links.values()}
+    try:
+        answers = who_answers(places, needs_all)
+    except NetfilterError as error:
+        return {}, one_line(error)
+    return {address: [mac for mac in macs if mac not in own] for address, macs in answers.items()}, ""
+
+
+def _own_macs(network: Network, name: str) -> list[str]:
+    ports = (link.mac for link in network.links.values() if link.master == name and link.kind not in PAIRS)
+    return sorted({network.links[name].mac, *ports})
+
+
+def _is_routed(node: NodeState, place: LinkAddress) -> bool:
+    network, family, address = node.read(NETWORK), str(family_of(place.address)), ip_address(place.address)
+    if any(route.network == f"{place.address}/{address.max_prefixlen}" for route in network.routes.get(family, ())):
+        return True
+    with suppress(NetfilterError):
+        clients = {flow.source[0] for flow in list_flows(family, address.packed)
+                   if flow.answered and flow.destination[0] == place.address}
+        ways = (place_towards(network, client) for client in clients.difference(node.addresses()))
+        # Calico's pods have only routes of their own, which place_towards leaves out.
+        near = {route.network.partition("/")[0] for route in network.routes.get(family, ()) if not route.gateway}
+        return any(way and way.link == place.link and way.address not in near for way in ways)
+    return False
+
+
+def with_old_nodes(node: NodeState, answer: LinkAnswer, objects: Sequence[Any]) -> LinkAnswer:
+    """Return an answer with the Nodes that have its MACs. The same link is asked for the addresses of all Nodes."""
+    network = node.read(NETWORK)
+    on_link = network._replace(links={answer.link: network.links[answer.link]})
+    names = {address: str(value_at(item, "metadata", "name")) for item in mappings_among(list(objects))
+             if item.get("kind") == "Node" for address in ClusterAddresses.of([item]).nodes}
+    addresses = sorted(names.keys() - {answer.address, *node.addresses()})
+    places = (place_in_subnet(on_link, address) for address in addresses)
+    macs = _other_machines(network, list(filter(None, places)), needs_all=False)[0]
+    return answer._replace(old_nodes={mac: names[address] for address in macs for mac in macs[address]
+                                      if mac in (answer.others or ())})
