@@ -144,9 +144,11 @@ detected:
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
 entry_effects:
-  description: Whether packets do what each pool, floating IP or blocked range asks for. An item has C(kind), C(entry),
-    C(family) and C(state), which is V(in_effect), V(without_effect) or V(unknown). C(reason) explains the last two.
-  returned: by a task of C(calico_masq), C(floating_ip) or C(service_loop_block), for O(state=present) without O(saves)
+  description: Whether packets do what each pool, floating IP, blocked range or egress entry asks for. An item has C(kind),
+    C(entry), C(family) and C(state), which is V(in_effect), V(without_effect) or V(unknown). C(reason) explains the last
+    two.
+  returned: by a task of C(calico_masq), C(floating_ip), C(service_loop_block) or C(egress_nat), for O(state=present)
+    without O(saves)
   type: list
   elements: dict
   version_added: 0.13.0
@@ -314,7 +316,7 @@ traffic:
           elements: str
         failure:
           description: How connections fail afterwards. It is V(stopped), V(unserved), V(unmasqueraded), V(remote-pod),
-            V(no-pod), V(foreign-source) or V(displaced).
+            V(no-pod), V(foreign-source), V(other-source) or V(displaced).
           type: str
         failing_clients:
           description: The kinds of clients that fail.
@@ -341,6 +343,9 @@ traffic:
         host_ports:
           description: The ports of the node's own processes that no longer get the connections.
           type: list
+        at_added_address:
+          description: Whether they lose them only at an address that a program such as keepalived may have added.
+          type: bool
         floating_ip:
           description: The floating IP that the connections go to.
           type: str

@@ -19,6 +19,8 @@ from ..netfilter.kernel.routes import Link
 _Address = Union[IPv4Interface, IPv6Interface]
 #: In IPVS mode, it has the addresses of all Services. An external IP can be the address of another node.
 _IPVS_LINK = "kube-ipvs0"
+#: How the links begin that keepalived creates for its addresses with ``use_vmac``.
+_VRRP_LINKS = "vrrp"
 
 
 class NodeAddresses:
@@ -55,9 +57,23 @@ def fixed_addresses(links: Mapping[str, Link]) -> list[str]:
                    for address in _fixed_on_link(link.addresses)})
 
 
+def added_addresses(links: Mapping[str, Link]) -> list[str]:
+    """Return the addresses that a program such as keepalived may have added. In IPv6, any of several on a link is."""
+    fixed, added = set(fixed_addresses(links)), []
+    for name, link in links.items():
+        addresses = [address.ip for address in _usable(link.addresses)]
+        has_several = sum(address.version == 6 for address in addresses) > 1
+        added += [str(address) for address in addresses if name.startswith(_VRRP_LINKS)
+                  or str(address) not in fixed or (address.version == 6 and has_several)]
+    return added
+
+
+def _usable(texts: Sequence[str]) -> list[_Address]:
+    return [address for address in map(ip_interface, texts) if not (address.ip.is_loopback or address.ip.is_link_local)]
+
+
 def _fixed_on_link(texts: Sequence[str]) -> Iterator[str]:
-    addresses = [address for address in map(ip_interface, texts)
-                 if not (address.ip.is_loopback or address.ip.is_link_local)]
+    addresses = _usable(texts)
     for position, address in enumerate(addresses):
         if not _is_added(address, addresses[:position], addresses):
             yield str(address.ip)

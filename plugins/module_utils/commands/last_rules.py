@@ -13,9 +13,13 @@ from typing import Any
 
 from ..agent.earlier_runs import last_configuration, read_earlier_runs
 from ..agent.last_applied import Configuration
-from ..agent.last_input import other_readable_params
+from ..agent.last_input import other_readable_params, recorded_params
+from ..cluster.lenient import mappings_among
+from ..cluster.node_addresses import added_addresses
 from ..netfilter.errors import NetfilterError
+from ..netfilter.rules.addresses import parse_address
 from ..node_state.check_mode import CheckModeState
+from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
@@ -23,7 +27,7 @@ from ..reconcile.detection import detect_options
 from ..reconcile.result import RunResult
 from ..reconcile.run import run, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import LAST_RULES
+from ..reconcile.traffic import ADDED_ADDRESSES, LAST_RULES
 from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
 
@@ -35,6 +39,19 @@ def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOp
     """Let the comparisons on a node ask for these rules. They do so only if a process would lose a port."""
     if definition.name in _TAKING_PORTS and node.is_live:
         node.facts.setdefault(LAST_RULES, {})[definition.name] = lru_cache(partial(_last_rules, definition, task))
+        if not definition.has_services:
+            node.facts[ADDED_ADDRESSES] = lru_cache(partial(_added_addresses, definition.name, task, node))
+
+
+def _added_addresses(module: str, task: ModuleOptions, node: NodeState) -> dict[str, bool]:
+    """Return the addresses that were added to the node, each with whether the last run had a mapping for it."""
+    added = dict.fromkeys(added_addresses(node.read(NETWORK).links), False)
+    with suppress(NetfilterError, ValueError, KeyError, OSError):
+        params = added and (recorded_params(module) or last_configuration(StateDir(task.state_dir), module).params)
+        externals = {parse_address(str(mapping["external"]).partition("/")[0]).text
+                     for mapping in mappings_among((params or {}).get("mappings"))}
+        return {address: address in externals for address in added}
+    return added
 
 
 def _last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions) -> list[RuleSet]:

@@ -38,7 +38,7 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
 
     If that is unknown, the subject is ``UNKNOWN_LOCKOUT``. Outside of check mode, raises ``NetfilterError`` instead.
     """
-    reasons, texts = find_lockouts(plan.rules_changes, plan.service_of, context.node, connection)
+    reasons, texts = find_lockouts(plan.rules_changes, plan.service_of, context.node, connection, has_verdict=True)
     if reasons and not context.options.check_mode:
         raise NetfilterError(f"{texts[0]}, so this module has written nothing. If this is intended, add "
                              f"{' and '.join(reasons)} to nodenet_accept")
@@ -47,14 +47,17 @@ def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, A
 
 
 def find_lockouts(rules_changes: _RulesChanges, service_of: Callable[[str], str], node: NodeState,
-                  connection: Mapping[str, Any]) -> tuple[dict[str, str], list[str]]:
-    """Return the result of :func:`check_lockout`, and a message for each of its items."""
+                  connection: Mapping[str, Any], has_verdict: bool = False) -> tuple[dict[str, str], list[str]]:
+    """Return the result of :func:`check_lockout`, and a message for each of its items.
+
+    ``has_verdict``: one follows for all hosts, and decides whether a floating IP may have an added address.
+    """
     listeners = _listeners_of_ansible(node, connection)
     if not listeners:
         return {}, []
     from ..trace.compare.row_fields import traffic_of
 
-    traffic = traffic_of((_to_listeners(with_surroundings(change, node), listeners)
+    traffic = traffic_of((_to_listeners(with_surroundings(change, node), listeners, has_verdict)
                           for change in rules_changes()), service_of)
     port = f"port {listeners[0].port}, on which Ansible reaches the node"
     reasons = {subject: f"takes over {port}" for change in traffic["changes"] if change.get("host_ports")
@@ -80,16 +83,19 @@ def _may_concern(rules_changes: _RulesChanges, listeners: list[Listener]) -> boo
     return False
 
 
-def _to_listeners(change: RulesChange, listeners: list[Listener]) -> RulesChange:
+def _to_listeners(change: RulesChange, listeners: list[Listener], has_verdict: bool) -> RulesChange:
     # Somebody may have flushed the rules to end a lockout, so those of the last run must not cause it again.
     is_address_known = len(listeners) == 1
     family = change.before.family
     # A process that listens on all addresses can be an endpoint at another one.
     servers = [server for server in change.surroundings.listeners
                if any(_serves(server, listener) for listener in listeners)]
-    return change._replace(surroundings=change.surroundings._replace(listeners=servers or listeners),
-                           destinations=[_destination_of(listeners, family)], follows_redirects=not servers,
-                           last_rules=() if is_address_known else change.last_rules)
+    around = change.surroundings
+    # Unless Ansible is known to use it, an address that moves between the nodes is not its way to this one.
+    expected = around.added if has_verdict else around.expected
+    around = around._replace(listeners=servers or listeners, expected=() if is_address_known else expected)
+    return change._replace(surroundings=around, destinations=[_destination_of(listeners, family)],
+                           follows_redirects=not servers, last_rules=() if is_address_known else change.last_rules)
 
 
 def _serves(server: Listener, end: Listener) -> bool:

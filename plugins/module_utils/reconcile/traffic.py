@@ -37,6 +37,8 @@ HAS_PROPOSED_PODS = "has proposed pods"
 LAST_RULES = "last rules"
 #: The fact of a node state that has the addresses of ``Surroundings.released``.
 RELEASED = "released floating IPs"
+#: The fact of a node state that has a function for ``Surroundings.added``. It says of each whether it is ``expected``.
+ADDED_ADDRESSES = "added addresses"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 #: The time limit for reading the tracked connections.
@@ -62,8 +64,10 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     """Return a change with what the node knows about the hosts and pools around it."""
     family = change.before.family
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
+    added = node.facts.get(ADDED_ADDRESSES, dict)()
     change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(
-        empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS),
+        empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS), added=known_pods(family, added).pods,
+        expected=known_pods(family, filter(added.get, added)).pods,
         released=known_pods(family, node.facts.get(RELEASED, ())).pods))
     change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()),
                              other_tables=partial(other_tables, node, change.after),

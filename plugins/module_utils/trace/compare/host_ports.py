@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the processes of a node whose address and port a change takes over."""
+"""Finds the processes of a node whose address and port a change takes over.
+
+keepalived can move the address of a floating IP along with its pod. A process that listens on all addresses then gets
+its connections until the rules follow, although no client means that process. The node knows such an address from the
+mappings of its last run. Otherwise only all hosts together show that it moves: see ``is_incidental``.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +19,7 @@ from ..model.ranges import Ranges, contains, intersect, single, subtract, union
 from ..model.rules import ACCEPT, UNKNOWN
 from ..model.values import network_ranges, protocol_number
 from .affected import Destination
+from .claims import floating_ips_in
 from .classes import Outcome, Shares
 from .difference import TrafficChange, compare_traffic
 from .effects import TOLERANCE
@@ -22,6 +28,7 @@ from .traffic import RulesChange
 
 #: IPVS mode puts the addresses of Services on this interface. No client expects a process of the node there.
 _IPVS_INTERFACE = "kube-ipvs0"
+_ALL_ADDRESSES = ("0.0.0.0", "::")
 
 
 def displaced_listeners(change: TrafficChange, rules: RulesChange) -> Iterator[tuple[Listener, Ranges]]:
@@ -36,6 +43,8 @@ def displaced_listeners(change: TrafficChange, rules: RulesChange) -> Iterator[t
             continue
         own = _addresses_of(listener, rules.before)
         addresses = intersect(own, packets.destination)
+        if listener.address in _ALL_ADDRESSES and rules.surroundings.expected:
+            addresses = subtract(addresses, intersect(rules.surroundings.expected, floating_ips_in(rules.after)))
         is_endpoint = any(_leads_to(outcome, own, listener.port) for outcome in change.after)
         if not addresses or not contains(packets.protocol, protocol_number(listener.protocol)) or is_endpoint:
             continue
@@ -54,6 +63,13 @@ def displaced_ports(changes: Iterable[TrafficChange], rules: RulesChange) -> lis
     ports = {(listener.port, listener.protocol) for change in changes
              for listener, _addresses in displaced_listeners(change, rules)}
     return [f"{port}/{protocol}" for port, protocol in sorted(ports)]
+
+
+def is_incidental(changes: Iterable[TrafficChange], rules: RulesChange) -> bool:
+    """Return whether processes lose connections, but only at added addresses on which none of them listens by name."""
+    displaced = [pair for change in changes for pair in displaced_listeners(change, rules)]
+    return bool(displaced) and all(listener.address in _ALL_ADDRESSES and not subtract(addresses, rules.surroundings.added)
+                                   for listener, addresses in displaced)
 
 
 def _loses_share(change: TrafficChange, rules: RulesChange) -> bool:
@@ -86,6 +102,6 @@ def _leads_to(outcome: Outcome, addresses: Ranges, port: int) -> bool:
 def _addresses_of(listener: Listener, rules: RuleSet) -> Ranges:
     if not listener.is_dual_stack and family_of(listener.address) != rules.family:
         return ()
-    if listener.address in ("0.0.0.0", "::"):
+    if listener.address in _ALL_ADDRESSES:
         return subtract(rules.local, rules.interface_addresses(_IPVS_INTERFACE) or ())
     return intersect(rules.local, network_ranges(listener.address))

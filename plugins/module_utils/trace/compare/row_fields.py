@@ -29,7 +29,7 @@ from .difference import TrafficChange
 from .effects import Effect
 from .entries import explaining_entries
 from .frontends import FrontendChange, has_frontend
-from .host_ports import displaced_ports
+from .host_ports import displaced_ports, is_incidental
 from .losses import Failure
 from .outcomes import Side, node_port_addresses
 from .rows import FamilyComparison, Row, RowContent, compared_rows
@@ -153,7 +153,8 @@ def _failure(content: RowContent) -> dict[str, Any]:
     clients = {"pods": intersect(remote, pods) if pods else remote, "outside": subtract(remote, pods),
                THIS_NODE: any(from_node for _part, from_node in content.failing)}
     return {"failure": failure.value, "failing_clients": [kind for kind, has_kind in clients.items() if has_kind],
-            "host_ports": displaced_ports(content.changes, rules)}
+            "host_ports": displaced_ports(content.changes, rules),
+            "at_added_address": is_incidental(content.changes, rules)}
 
 
 def _hosts_in_range(content: RowContent) -> dict[str, Any]:

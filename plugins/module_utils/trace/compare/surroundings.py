@@ -56,6 +56,10 @@ class Surroundings(NamedTuple):
     listeners: Sequence[Listener] = ()
     #: The floating IPs whose old rules lead to an address that their pod has left.
     released: Ranges = ()
+    #: The node's addresses that a program such as keepalived may have added, and those of them for which the last run
+    #: had a mapping, although its pod may have been elsewhere.
+    added: Ranges = ()
+    expected: Ranges = ()
 
     @classmethod
     def of(cls, network: Network, family: str) -> Surroundings:
@@ -127,8 +131,9 @@ def _uplinks(network: Network, routes: Iterable[Route]) -> set[str]:
 
 
 def _in_use(routes: Iterable[Route]) -> set[str]:
+    # An announced floating IP has a route to the loopback interface.
     return {name for route in routes if subtract(network_ranges(route.network), _LINK_LOCAL)
-            for name in route.interfaces}
+            for name in route.interfaces} - {"lo"}
 
 
 def _by_gateway(routes: Iterable[Route]) -> tuple[list[tuple[Ranges, str]], list[tuple[Ranges, Ranges]]]:

@@ -96,6 +96,8 @@ class Change(NamedTuple):
     is_only_tracked: bool = False
     #: The ports of the node's own processes that no longer get the connections, such as ``22/tcp``.
     host_ports: tuple[str, ...] = ()
+    #: Whether they lose them only at an address that a program such as keepalived may have added.
+    is_at_added_address: bool = False
     #: The floating IP that the connections go to.
     floating_ip: str = ""
     #: Whether only processes on the node open them.
@@ -135,7 +137,7 @@ class Change(NamedTuple):
         is_moved = self.entries and all(entry in floating_ips for entry in self.entries)
         # A Service that has the same address loses its clients to the floating IP, wherever that comes from.
         was_served = any(old.endpoint for old in self.before) and self.failure != "displaced"
-        return self._replace(is_loss=False) if is_moved and was_served else self
+        return self._replace(is_loss=False) if is_moved and (was_served or self.is_at_added_address) else self
 
 
 @dataclass(frozen=True)
@@ -233,6 +235,7 @@ def read_change(change: Mapping[str, Any]) -> Change:
                   addresses=tuple(change.get("addresses", ())), placeholders=tuple(change.get("placeholders", ())),
                   is_only_from_node=bool(change.get("only_from_node")), key=row_key(change),
                   host_ports=tuple(change.get("host_ports", ())), key_texts=tuple(change.get(KEY_TEXTS, {}).items()),
+                  is_at_added_address=bool(change.get("at_added_address")),
                   stopped_addresses=tuple(change.get("stopped_addresses", ())),
                   node_addresses=tuple(change.get("node_addresses", ())), other_networks=other_networks, **texts)
 

@@ -132,6 +132,16 @@ def test_a_floating_ip_on_the_node_is_restored_from_its_stored_configuration(hos
     assert host.module(refuse=["losses"], **options)["changed"]
 
 
+@pytest.mark.parametrize("address", ["192.0.2.99", "192.0.2.11"])
+def test_a_known_floating_ip_follows_an_added_address_unless_ansible_uses_that(host, address):
+    options = {"module": floating_ip, "mappings": [{"external": address, "internal": "10.244.1.10"}]}
+    host.module(**options, enabled=False)
+    is_added = address == "192.0.2.99"
+    assert ("22/tcp" in taken_ports(host, **options)) != is_added
+    assert "takes over port 22" in host.module(keep_reachable={"host": address, "port": 22}, **options)["msg"]
+    assert bool(host.module(keep_reachable={"host": "node1", "port": 22}, **options).get("failed")) != is_added
+
+
 def test_a_gate_passes_an_ingress_on_the_host_network_and_a_dns_cache(host):
     host.add_interface("dns", ["10.96.0.10/32"])
     for chain in ("PREROUTING", "OUTPUT"):
