@@ -144,9 +144,9 @@ detected:
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
 entry_effects:
-  description: Whether packets do what each pool, floating IP, blocked range or egress entry asks for. An item has C(kind),
-    C(entry), C(family) and C(state), which is V(in_effect), V(without_effect) or V(unknown). C(reason) explains the last
-    two.
+  description: Whether packets do what each pool, floating IP, blocked range or egress entry asks for. An item has
+    C(kind), C(entry), C(family) and C(state), which is V(in_effect), V(without_effect) or V(unknown). C(reason)
+    explains the last two.
   returned: by a task of C(calico_masq), C(floating_ip), C(service_loop_block) or C(egress_nat), for O(state=present)
     without O(saves)
   type: list

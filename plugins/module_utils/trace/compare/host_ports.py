@@ -68,7 +68,8 @@ def displaced_ports(changes: Iterable[TrafficChange], rules: RulesChange) -> lis
 def is_incidental(changes: Iterable[TrafficChange], rules: RulesChange) -> bool:
     """Return whether processes lose connections, but only at added addresses on which none of them listens by name."""
     displaced = [pair for change in changes for pair in displaced_listeners(change, rules)]
-    return bool(displaced) and all(listener.address in _ALL_ADDRESSES and not subtract(addresses, rules.surroundings.added)
+    added = rules.surroundings.added
+    return bool(displaced) and all(listener.address in _ALL_ADDRESSES and not subtract(addresses, added)
                                    for listener, addresses in displaced)
 
 
