@@ -17,6 +17,7 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from .netfilter.kernel.interfaces import namespace_cookie
 from .netfilter.kernel.programs import node_path
 from .state_dir import try_to_lock, write_atomically
 from .stored.format import StateError
@@ -32,8 +33,6 @@ FOLLOW_UNSAVED = "follow-unsaved"
 FOLLOW_STARTS = "follow-starts"
 
 _FOLDER = "/run/nodenet"
-#: Returns a number that identifies a network namespace until the next reboot (since Linux 5.14).
-_SO_NETNS_COOKIE = 71
 #: A program waits up to 10 seconds for the shared locks of :func:`is_running`.
 _LOCK_ATTEMPTS, _RETRY_SECONDS = 1000, 0.01
 
@@ -142,9 +141,4 @@ def machine_identity() -> str:
 
 def runtime_path(name: str) -> str:
     """Return the path of a file for this network namespace."""
-    try:
-        with socket.socket() as one:
-            namespace = int.from_bytes(one.getsockopt(socket.SOL_SOCKET, _SO_NETNS_COOKIE, 8), "little")
-    except OSError:
-        namespace = os.stat("/proc/self/ns/net").st_ino
-    return f"{_FOLDER}/{name}-{namespace}"
+    return f"{_FOLDER}/{name}-{namespace_cookie()}"

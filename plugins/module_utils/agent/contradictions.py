@@ -14,6 +14,7 @@ from typing import Any
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, ModuleDefinition
+from ..reconcile.run import desired_texts
 from ..reconcile.states import ModuleOptions
 from .last_applied import Configuration
 
@@ -52,8 +53,7 @@ def has_other_rules(module: ModuleDefinition[ModuleOptions], detection: Detectio
         return False
 
     def render(params: ModuleOptions, objects: Sequence[Any] | None, families: Sequence[str]) -> dict[str, Any]:
-        # A context of its own keeps the warnings of this computation out of the run's result.
-        return module.build(params, objects, RunContext(params, module.tables, context.node)).render(families)
+        return desired_texts(module, params, objects, context.node, families)
 
     try:
         stored_params = stored.options_for_rerun(module.options)

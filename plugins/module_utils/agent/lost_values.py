@@ -26,6 +26,7 @@ from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.differences import MISSING
 from ..reconcile.origin import Origin
+from ..reconcile.run import desired_texts
 from ..reconcile.states import ModuleOptions
 from .entry_records import read_record
 from .last_applied import Configuration
@@ -142,11 +143,11 @@ class BlankJudge:
         return ""
 
     def _lines(self, detection: Detection[ModuleOptions]) -> Counter[str]:
-        """Return the lines of a desired state. A context of its own keeps the warnings out of the run's result."""
+        """Return the lines of a desired state."""
         if detection.params.state != "present":
             return Counter()
-        context = RunContext(detection.params, self._module.tables, self._context.node)
-        rendered = self._module.build(detection.params, detection.objects, context).render(self._context.families())
+        rendered = desired_texts(self._module, detection.params, detection.objects, self._context.node,
+                                 self._context.families())
         return Counter(line.strip() for _path, text in leaves(rendered) for line in str(text).splitlines())
 
     def _judge_by_plan(self, blanks: Sequence[Blank]) -> None:
@@ -158,9 +159,10 @@ class BlankJudge:
             return
         context = RunContext(self._context.options, self._module.tables, self._context.node)
         plan = self._module.build(detection.params, detection.objects, context).plan(context)
-        if not plan:
+        plans = [plan, context.companion.plan(context)] if context.companion else [plan]
+        if not any(plans):
             return
-        if in_entries and self._takes_entries_away(plan):
+        if in_entries and any(map(self._takes_entries_away, plans)):
             raise self._refusal(in_entries, "may be why this run removes or changes rules. The node has no record of "
                                 "the earlier value")
         if self._earlier.origins:

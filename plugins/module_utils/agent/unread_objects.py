@@ -15,6 +15,7 @@ import json
 
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, ModuleDefinition
+from ..reconcile.run import desired_texts
 from ..reconcile.states import ModuleOptions
 from ..state_dir import StateDir
 from . import last_applied
@@ -61,7 +62,5 @@ def desired_sha256(module: ModuleDefinition[ModuleOptions], detection: Detection
     params = detection.params
     if module.has_services or not params.INPUTS or params.state != "present":
         return ""
-    # A context of its own keeps the warnings of this computation out of the run's result.
-    dataplane = module.build(params, detection.objects, RunContext(params, module.tables, context.node))
-    rendered = json.dumps(dataplane.render(context.families()), sort_keys=True, default=sorted)
-    return hashlib.sha256(rendered.encode()).hexdigest()
+    texts = desired_texts(module, params, detection.objects, context.node, context.families())
+    return hashlib.sha256(json.dumps(texts, sort_keys=True, default=sorted).encode()).hexdigest()

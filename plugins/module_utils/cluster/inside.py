@@ -23,7 +23,7 @@ class ClusterAddresses(NamedTuple):
     @classmethod
     def of(cls, objects: Iterable[Any], pod_networks: Iterable[object] | None = None) -> ClusterAddresses:
         """Read Nodes and IPPools, and add the option ``pod_networks``. Raises ``ValueError`` if that is invalid."""
-        pods, nodes = set(map(_given_network, pod_networks or ())), set()
+        pods, nodes = set(map(_given_network, pod_networks or ())), set[str]()
         for item in mappings_among(list(objects)):
             for text in _networks_of(item):
                 with suppress(ValueError):

@@ -20,6 +20,7 @@ from ..netfilter.kernel.programs import OtherProgram
 from ..netfilter.model import CurrentSet
 from ..netfilter.nftables.listing import parse_table
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.rules.save_format import Dump
 from .part import Part
 from .parts.addresses import ADDRESSES, BROADCAST_ROUTES, INTERFACES, LOCAL_ROUTES, SAVED_ADDRESSES
@@ -150,6 +151,10 @@ class NodeState:
             return None if text is None else parse_table(text)
 
         return self._once(("table", NFT_FAMILIES.get(family, family), name), parse)
+
+    def own_table(self, family: str) -> NftTable | None:
+        """Return the collection's own table. A node without it needs no nft."""
+        return self.table(family, OWN_TABLE) if f"{NFT_FAMILIES[family]} {OWN_TABLE}" in self.all_tables() else None
 
     def check_table(self, family: str, name: str) -> None:
         """Raise ``NetfilterError`` if an nftables table cannot be read."""

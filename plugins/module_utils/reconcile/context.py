@@ -26,7 +26,7 @@ from .states import RunOptions
 from .timings import PhaseTimer
 
 if TYPE_CHECKING:
-    from .dataplane import DataplanePlan, RunPlan
+    from .dataplane import Dataplane, DataplanePlan, RunPlan
     from .definition import Task
 
 #: Table and name of a chain in which kube-proxy always has rules.
@@ -73,6 +73,10 @@ class RunContext:
         self.dead_flows: Callable[[Sequence[DataplanePlan]], list[FlowSelector]] = lambda _plans: []
         #: Raises ``NetfilterError`` if a plan with changes must not be written. It is also called in check mode.
         self.check_harm: Callable[[RunPlan, RunContext], None] = lambda _plan, _context: None
+        #: The module's part in the collection's own table, beside its main dataplane. A module's ``build`` can set it.
+        self.companion: Dataplane | None = None
+        #: False if the node agent has the objects of an earlier time. The follower sets it for those that it watches.
+        self.has_current_objects = applied_backends is None
         #: The networks that have pods according to the input. A module's ``build`` can set them.
         self.pod_networks: Sequence[str] = ()
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.

@@ -5,16 +5,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from ..netfilter.kernel.repetition import renew_limit
 from ..netfilter.model import FAMILIES
+from ..netfilter.nftables.own_table import FIP_DNAT
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
+from ..node_state.state import NodeState
 from .context import RunContext
 from .dataplane import Dataplane, DataplanePlan, PlanSummary, RunPlan
-from .definition import PlanCheck
+from .definition import ModuleDefinition, PlanCheck
+from .plan_sequence import PlanSequence
 from .reconcile import about_others, reconcile
 from .replacement import Replacement
 from .result import RunResult
+from .states import ModuleOptions
 
 
 def run(context: RunContext, build: Callable[[], Dataplane],
@@ -35,9 +41,10 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         dataplane = build()
     try:
         if options.state == "rendered":
-            return RunResult(rendered=dataplane.render(options.families or FAMILIES))
+            return RunResult(rendered=_rendered(dataplane, context, options.families or FAMILIES))
         if options.state == "gathered":
-            return RunResult(gathered=dataplane.gather(context), timings=context.timer.timings)
+            own = context.companion.gather(context) if context.companion else {}
+            return RunResult(gathered=_joined(dataplane.gather(context), own), timings=context.timer.timings)
         if context.newer and options.state == "present":
             # This loads both dataplanes.
             from .additions.plan import plan_with_additions
@@ -47,6 +54,8 @@ def run(context: RunContext, build: Callable[[], Dataplane],
             plan = dataplane.plan(context)
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
         plans = [plan] if removal is None else [plan, removal]
+        if context.companion:
+            plans.append(context.companion.plan(context))
         if leaves_rules(plans):
             context.warnings.append(about_others(dataplane.other_programs(), "This run leaves the rules to it"))
             return RunResult(PlanSummary(), timings=context.timer.timings, plans=plans)
@@ -60,5 +69,30 @@ def run(context: RunContext, build: Callable[[], Dataplane],
 
 
 def run_plan(plans: Sequence[DataplanePlan], context: RunContext) -> RunPlan:
-    """Return the plan of a run together with the removal of its rules from the other dataplane, if there is one."""
-    return Replacement(plans[0], plans[1], context) if any(plans[1:]) else plans[0]
+    """Return the plans of a run as one: its own, the removal from the other dataplane, and that of the companion."""
+    if not (plans[1:] and _is_in_own_table(plans[-1])):
+        return Replacement(plans[0], plans[1], context) if any(plans[1:]) else plans[0]
+    main, companion = run_plan(plans[:-1], context), plans[-1]
+    # A floating IP that moves between the two gets its new rule before it loses the old one.
+    gains = any({*after} - {*before} for before, after in companion.rules_in(FIP_DNAT))
+    return PlanSequence((companion, main) if gains else (main, companion), (companion, *plans[:-1]), context)
+
+
+def desired_texts(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, objects: Sequence[Any] | None,
+                  node: NodeState, families: Sequence[str]) -> dict[str, Any]:
+    """Return the desired state of a module as text. The warnings of this computation reach no result."""
+    context = RunContext(params, module.tables, node)
+    return _rendered(module.build(params, objects, context), context, families)
+
+
+def _rendered(dataplane: Dataplane, context: RunContext, families: Sequence[str]) -> dict[str, Any]:
+    return _joined(dataplane.render(families), context.companion.render(families) if context.companion else {})
+
+
+def _is_in_own_table(plan: DataplanePlan) -> bool:
+    return getattr(plan, "table_name", "") == OWN_TABLE
+
+
+def _joined(texts: Mapping[str, Any], others: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the texts of two dataplanes, which both have them by family and table."""
+    return {**texts, **{family: {**texts.get(family, {}), **tables} for family, tables in others.items() if tables}}

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import struct
 from typing import NamedTuple
@@ -14,6 +15,7 @@ from ..model import IPV4, IPV6
 from ..rules.addresses import parse_address
 from .netlink import NETLINK_ROUTE, Netlink, attributes
 
+_SO_NETNS_COOKIE = 71
 # Constants of linux/rtnetlink.h and linux/if_addr.h.
 _RTM_DELLINK, _RTM_GETADDR = 17, 22
 _IFADDRMSG = struct.Struct("=BBBBI")
@@ -32,6 +34,15 @@ class LocalRoute(NamedTuple):
     #: Without prefix length.
     address: str
     interface: str
+
+
+def namespace_cookie() -> int:
+    """Return a number for the network namespace of this thread. Since Linux 5.14, no later one gets the same."""
+    try:
+        with socket.socket() as probe:
+            return int.from_bytes(probe.getsockopt(socket.SOL_SOCKET, _SO_NETNS_COOKIE, 8), "little")
+    except OSError:
+        return os.stat("/proc/thread-self/ns/net").st_ino
 
 
 def local_addresses() -> list[str]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_address, ip_network, summarize_address_range
 
 _COMMENT = re.compile(r' ?comment "[^"]*"')
 _ADDRESSES = re.compile(r"(?<=(?:saddr|daddr) )(!= )?\{ ([0-9a-f.:/, -]+) \}")
@@ -96,6 +96,16 @@ def address_set(texts: Iterable[str]) -> str:
     bits = 128 if ":" in texts[0] else 32
     spelled = ", ".join(_spell_range(first, last, bits) for first, last in merged)
     return f"{{ {spelled} }}" if len(texts) > 1 else spelled
+
+
+def networks_in(texts: Iterable[str]) -> list[str]:
+    """Return the addresses, networks and ranges of a match as networks."""
+    networks: list[str] = []
+    for text in texts:
+        first, _dash, last = text.partition("-")
+        networks += map(str, summarize_address_range(ip_address(first), ip_address(last)) if last
+                        else [ip_network(text)])
+    return networks
 
 
 def _range(text: str) -> tuple[int, int]:

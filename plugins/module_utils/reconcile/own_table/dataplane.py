@@ -1,0 +1,189 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The dataplane of one module's part in the collection's own table, together with the addresses that it announces."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from ...finding import Message
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.nft import Nft
+from ...netfilter.kernel.programs import OtherProgram
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.listing import table_text
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
+from ...netfilter.nftables.own_table import FLOATING_IP_MODULE, TABLE, announced_in, part_of, with_part
+from ...netfilter.nftables.summary import hash_tables
+from ...node_state.from_kernel import KernelState
+from ...runtime_files import read_runtime_file, write_runtime_file
+from ...trace.compare.traffic import RulesChange
+from ..context import RunContext
+from ..dataplane import Dataplane, PlanSummary, Summarized
+from ..differences import Differences, summarize_kinds
+from ..failure import Undo
+from ..nftables.apply import TableTool
+from ..nftables.dataplane import NftablesDataplane
+from ..nftables.left_tables import LeftTables
+from ..nftables.plan import NftablesPlan, TableState
+from ..node_rules import read_node_rules
+from .announcements import AnnouncementPlan
+
+
+@dataclass(frozen=True)
+class OwnTableDataplane:
+    """Implements :class:`Dataplane`. A node needs nft only if it has the table, or gets it."""
+
+    module: str
+    #: Return the module's desired part in a family; None if it has no rules there.
+    desired: Callable[[str], NftTable | None]
+    warnings: Sequence[Message] = ()
+    #: Select the flows of a family that become stale when the current table changes to the desired one.
+    stale_flows: Callable[[str, NftTable | None, NftTable | None], list[FlowSelector]] = lambda *_arguments: []
+    #: Name and content of a runtime file that describes the desired state. It is written and undone with the rules.
+    record: tuple[str, Mapping[str, Any]] | None = None
+    #: Nothing changes in other families.
+    families: Collection[str] = FAMILIES
+    #: No other program writes this table.
+    other_programs: Callable[[], Sequence[OtherProgram]] = tuple
+    replaces: Dataplane | None = None
+
+    def render(self, families: Sequence[str]) -> dict[str, Any]:
+        """Return the desired state as text."""
+        return {family: _texts(family, self.desired(family) if family in self.families else None)
+                for family in families}
+
+    def gather(self, context: RunContext) -> dict[str, Any]:
+        """Return the module's current part as text."""
+        return {family: _texts(family, part_of(context.node.own_table(family), self.module))
+                for family in context.families()}
+
+    def plan(self, context: RunContext) -> OwnTablePlan:
+        """Return the plan for ``state: present`` or ``absent``."""
+        plan = self.removal(context) if context.options.state == "absent" else self._plan(context, self.desired)
+        if self.record and not plan and not context.options.check_mode:
+            write_runtime_file(*self.record)
+        return plan
+
+    def removal(self, context: RunContext) -> OwnTablePlan:
+        """Return the plan that removes the module's part."""
+        return self._plan(context, lambda _family: None)
+
+    def coverage(self, context: RunContext, family: str) -> tuple[int, int]:
+        """Return how many desired chains and elements the node lacks, and how many it has."""
+        return self._whole_table().coverage(context, family)
+
+    def with_family(self, family: str, other: OwnTableDataplane) -> Dataplane:
+        """Return a copy that takes the desired state of one family from ``other``."""
+        return replace(self, desired=lambda name: (other if name == family else self).desired(name))
+
+    def _plan(self, context: RunContext, desired: Callable[[str], NftTable | None]) -> OwnTablePlan:
+        nft, node = Nft(), context.node
+        with context.timer.phase("render"):
+            parts = {family: desired(family) for family in context.families() if family in self.families}
+        states = []
+        with context.timer.phase("read"):
+            for family, part in parts.items():
+                # To list a table shows before any write that nft is missing.
+                current = node.table(family, TABLE) if part else node.own_table(family)
+                states.append(TableState(TableTool(nft, family, TABLE, _may_stay, node.generation()), current,
+                                         with_part(current, self.module, part)))
+        return OwnTablePlan(self.module, states, self._whole_table(), context, self.record)
+
+    def _whole_table(self) -> NftablesDataplane:
+        return NftablesDataplane(TABLE, lambda family, _current: self.desired(family) or EMPTY_TABLE, _may_stay,
+                                 lambda _text: "", self.other_programs, self.warnings, self.stale_flows)
+
+
+class OwnTablePlan(NftablesPlan):
+    """Implements :class:`DataplanePlan`. The node answers for an address only while it has the rules for it."""
+
+    def __init__(self, module: str, states: Sequence[TableState], dataplane: NftablesDataplane,
+                 context: RunContext, record: tuple[str, Mapping[str, Any]] | None) -> None:
+        super().__init__(states, dataplane, context)
+        self.module, self._record = module, record
+        families = list(self.tables) if module == FLOATING_IP_MODULE else []
+        addresses = [address for family in families for address in announced_in(self.tables[family].after)]
+        self.announcements = AnnouncementPlan(context.node, addresses, families, context.warn_instead_of_refusing())
+
+    def __bool__(self) -> bool:
+        return super().__bool__() or bool(self.announcements)
+
+    def summary(self) -> PlanSummary:
+        """Return what the plan changes. Its hash is the same before and after the other module has written."""
+        rules = hash_tables((family, plan._replace(before=part_of(plan.before, self.module),
+                                                   after=part_of(plan.after, self.module)))
+                            for family, plan in self.tables.items())
+        sha256 = hashlib.sha256(f"{rules} {self.announcements.identity}".encode()).hexdigest()
+        return super().summary()._replace(sha256=sha256 if self else "")
+
+    def diff(self) -> list[DiffEntry]:
+        """Return the changes as a diff."""
+        return [*super().diff(), *self.announcements.diff()]
+
+    def differences(self) -> Differences:
+        """Return the changes by name, as in the module's result."""
+        if super().__bool__():
+            return super().differences()
+        return summarize_kinds((f"announcement {section.name}", section.before, section.after)
+                               for entry in self.announcements.diff() for section in entry.sections)
+
+    def rules_changes(self) -> Iterator[RulesChange]:
+        """Yield all rules of each family that changes, before and after the run."""
+        for family, plan in self.tables.items():
+            if plan:
+                rules = read_node_rules(self._node, family)
+                yield self.rules_around(RulesChange(rules, rules))
+
+    def rules_around(self, change: RulesChange) -> RulesChange:
+        """Return the rules before and after a run that also carries out this plan."""
+        plan = self.tables.get(change.before.family)
+        if plan is None or not (plan.before or plan.after):
+            return change
+        before, after = (rules.with_tables({**rules.tables, TABLE: table or EMPTY_TABLE})
+                         for rules, table in ((change.before, plan.before), (change.after, plan.after)))
+        return change._replace(before=before, after=after)
+
+    def markers(self) -> dict[str, Any]:
+        """Return the module's chains and sets, and its announcements."""
+        parts = {NFT_FAMILIES[family]: part for family, plan in self.tables.items()
+                 if (part := part_of(plan.after, self.module))}
+        return {"nftables": [[family, TABLE, name] for family, part in parts.items() for name in part.chains],
+                "nftables_sets": [[family, TABLE, name, True] for family, part in parts.items() for name in part.sets],
+                **self.announcements.markers()}
+
+    def hand_over(self, node: KernelState) -> None:
+        """Do nothing, because the other module can write the table before the next run."""
+
+    def watch_tables(self, left: LeftTables) -> None:
+        """Do nothing, for the same reason."""
+
+    def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
+        """Write the tables and the announcements. Return the result of ``summarize``."""
+        self.announcements.withdraw(undos)
+        result = super().apply(summarize, undos)
+        self.announcements.announce(undos)
+        if self._record:
+            name = self._record[0]
+            undos.append(Undo(name, partial(_restore_record, name, read_runtime_file(name))))
+            write_runtime_file(*self._record)
+        return result
+
+
+def _restore_record(name: str, content: Mapping[str, Any], _notes: list[str]) -> list[str]:
+    write_runtime_file(name, content)
+    return []
+
+
+def _may_stay(_chain: str) -> bool:
+    return False
+
+
+def _texts(family: str, part: NftTable | None) -> dict[str, str]:
+    return {} if part is None else {TABLE: table_text(NFT_FAMILIES[family], TABLE, part)}
