@@ -16,7 +16,10 @@ description:
   - Forwards an external address, a floating IP, to one pod. The rules are those of Calico's Felix, for IPv4 and IPv6.
   - It needs root. Each task replaces all earlier rules of this module, unless it has O(exclusive=false). The rules are
     gone after a reboot, unless the role C(metal.nodenet.node) writes them.
-  - It neither announces nor routes the address. Your network needs a route that leads it to the pod's node.
+  - An address in the nodes' own subnet needs O(mappings[].announce). For any other, your network needs a route that
+    leads it to the pod's node.
+  - The keys C(announce), C(outgoing) and C(ports) of a mapping go beyond Felix. Their rules are in the nftables table
+    C(nodenet), so they need C(nft) on the node.
   - It works beside kube-proxy, but refuses to write beside Felix.
   - The manual has the details of each option and result, in C(docs/modules/floating_ip.md).
 seealso:
@@ -49,6 +52,34 @@ options:
             endpoint. Only that node gets the rule, and none does if the pod is gone.
           - Beside O(mappings[].internal), this can be any text.
         type: str
+      announce:
+        description:
+          - The pod's node answers ARP or neighbour discovery for the address, and tells its neighbours after each move.
+            It does not get the address itself, so its own programs cannot use it.
+          - The module refuses an address for which another machine already answers.
+        type: bool
+        version_added: 0.14.0
+      outgoing:
+        description:
+          - Servers outside the cluster see this address as the source of the pod's connections. This needs the Nodes in
+            O(cluster), or O(pod_networks).
+        type: bool
+        version_added: 0.14.0
+      ports:
+        description:
+          - Only these ports are reachable, such as V(25), V(53/udp) or V(8000-8010). The default protocol is TCP. All
+            other new connections are dropped, also ping. Open connections stay.
+          - Such a mapping has no rule in Felix's chains, so that no flush can leave it open.
+        type: list
+        elements: raw
+        version_added: 0.14.0
+  pod_networks:
+    description:
+      - For O(mappings[].outgoing), the networks of pods besides the C(podCIDRs) of the Nodes and the IPPools in
+        O(cluster). Connections to them are never translated.
+    type: list
+    elements: str
+    version_added: 0.14.0
   objects:
     description:
       - WorkloadEndpoint objects, or Pod objects with the annotation C(cni.projectcalico.org/floatingIPs). Objects of
@@ -114,6 +145,16 @@ EXAMPLES = r"""
         endpoint: default/web-1
     cluster: files/cluster.json
     node_name: "{{ inventory_hostname }}"
+
+- name: Give a pod an address of the nodes' subnet in both directions, with two open ports
+  metal.nodenet.floating_ip:
+    mappings:
+      - external: 192.0.2.25
+        endpoint: mail/smtp-0
+        announce: true
+        outgoing: true
+        ports: [25, 587]
+    cluster: files/cluster.json
 
 - name: Read the floating IPs from the annotations of pods
   metal.nodenet.floating_ip:

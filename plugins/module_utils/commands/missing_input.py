@@ -17,6 +17,7 @@ from ..blanks import read_blanks
 from ..cluster.input import with_one_file
 from ..felix import names
 from ..felix.detect.rules_on_node import iptables_chains, nftables_tables
+from ..netfilter.nftables.own_table import PREFIXES, part_of
 from ..option_table import is_set
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import PlanSummary
@@ -67,6 +68,9 @@ def _has_rules(definition: _Definition, task: ModuleOptions) -> bool:
     """Return whether one of the dataplanes has a rule for an entry."""
     context, chain = RunContext(task, definition.tables), _ENTRY_CHAINS[definition.name]
     [table] = definition.tables
+    if definition.name in PREFIXES and any(part_of(context.node.own_table(family), definition.name)
+                                           for family in context.families()):
+        return True
     if any(chains.get(chain) for chains in iptables_chains(context, table)):
         return True
     name = names.nft_chain(table, chain)

@@ -168,7 +168,9 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         session = run_entry_session if "exclusive" in options.table() else run_session
         result = session(definition, options, context)
         if future_node and result.plans:
-            context.warnings += future_node.package_warnings(result.plans[0].name)
+            # The companion of a run is in nftables.
+            for name in {result.plans[0].name, *(plan.name for plan in result.plans[1:] if plan)}:
+                context.warnings += future_node.package_warnings(name)
         if result.summary and not options.saves:
             context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
         if open_results is None:
@@ -247,8 +249,9 @@ def _with_held_addresses(result: RunResult, module: str) -> RunResult:
     from ..felix import names
     from ..felix.floating_ips.chains import mappings_in
 
-    chains = {"iptables": names.FIP_DNAT, "nftables": names.nft_chain("nat", names.FIP_DNAT)}
-    sides = zip(*(rules for plan in result.plans for rules in plan.rules_in(chains[plan.name])))
+    chains = {"iptables": [names.FIP_DNAT],
+              "nftables": [names.nft_chain("nat", names.FIP_DNAT), names.IN_OWN_TABLE[names.FIP_DNAT]]}
+    sides = zip(*(rules for plan in result.plans for chain in chains[plan.name] for rules in plan.rules_in(chain)))
     held = [[address for rules in side for address in mappings_in(rules)] for side in sides]
     return result._replace(held_addresses=held) if any(held) else result
 

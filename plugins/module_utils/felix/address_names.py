@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any
 
-from ..netfilter.nftables.model import NftChain
+from ..netfilter.nftables.model import NFT_FAMILIES, NftChain, NftTable
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
+from ..netfilter.nftables.own_table import rules_of
 from ..trace.compare.address_names import AddressName
 from ..trace.compare.pools import ALL_HOSTS, ALL_POOLS, MASQUERADED_POOLS, by_addresses, calico_table, set_members
 from ..trace.evaluate.rule_set import RuleSet
@@ -70,10 +72,18 @@ def range_blocked_by(rule: str) -> str:
 
 
 def rules_of_chain(rules: RuleSet, table: str, chain: str) -> list[str]:
-    """Return the rules of one of Calico's chains, in both backends of iptables and in nftables."""
+    """Return the rules of one of Calico's chains, in both backends of iptables, in nftables and in our table."""
     return [*(rule for name, content in rules.iptables.items() if name.partition(" ")[0] == table
               for rule in content.chains.get(chain, ())),
-            *calico_table(rules).chains.get(names.nft_chain(table, chain), NftChain()).rules]
+            *calico_table(rules).chains.get(names.nft_chain(table, chain), NftChain()).rules,
+            *_in_own_table(rules, chain)]
+
+
+def _in_own_table(rules: RuleSet, chain: str) -> Collection[str]:
+    table = rules.tables.get(OWN_TABLE) or rules.tables.get(f"{NFT_FAMILIES[rules.family]} {OWN_TABLE}")
+    if chain not in names.IN_OWN_TABLE or not isinstance(table, NftTable):
+        return ()
+    return rules_of(table, names.IN_OWN_TABLE[chain])
 
 
 def _in_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, find: Callable[[str], list[Any]]) -> list[Any]:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from ..netfilter.model import IPV4
+from ..netfilter.nftables import own_table
 
 #: The table in nftables, in both address families.
 TABLE = "calico"
@@ -18,6 +19,8 @@ OUTPUT = "cali-OUTPUT"
 POSTROUTING = "cali-POSTROUTING"
 FIP_DNAT = "cali-fip-dnat"
 FIP_SNAT = "cali-fip-snat"
+#: The chains that have the same rules for the floating IPs with ``ports``.
+IN_OWN_TABLE = {FIP_DNAT: own_table.FIP_DNAT, FIP_SNAT: own_table.FIP_SNAT}
 NAT_OUTGOING = "cali-nat-outgoing"
 
 # chains in filter

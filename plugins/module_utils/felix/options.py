@@ -40,6 +40,9 @@ DISABLED = "disabled"
 
 METADATA_ADDRESS = "127.0.0.1"
 METADATA_PORT = 8775
+#: The keys of a mapping that go beyond Felix.
+MAPPING_KEYS = ("announce", "outgoing", "ports")
+KEPT_DISTANT_PODS = "with_distant_pods"
 #: The kernel stores 15 characters and a NUL.
 _INTERFACE_LENGTH = 15
 
@@ -233,8 +236,12 @@ class FloatingIPOptions(NatOptions):
     LIMITS = ("enabled",)
 
     mappings: Sequence[object] | None = option("list", elements="dict", options={
-        "external": {"type": "str", "required": True}, "internal": {"type": "str"}, "endpoint": {"type": "str"}},
+        "external": {"type": "str", "required": True}, "internal": {"type": "str"}, "endpoint": {"type": "str"},
+        "announce": {"type": "bool"}, "outgoing": {"type": "bool"}, "ports": {"type": "list", "elements": "raw"}},
         required_one_of=[["internal", "endpoint"]])
+    pod_networks: Sequence[str] | None = option("list", elements="str")
+    #: The floating IPs with ``internal`` and ``announce`` whose pods are on other nodes.
+    with_distant_pods: Sequence[str] = ()
     #: What the controller has looked up; see ``floating_ips/pod_directory.py``.
     named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
     #: The addresses of all exported pods that can be on this node.
@@ -250,6 +257,17 @@ class FloatingIPOptions(NatOptions):
     def check(self) -> None:
         super().check()
         self.metadata_target()
+
+    def to_params(self) -> dict[str, Any]:
+        """Return the parameters without the keys of mappings that Ansible has added with no value."""
+        mappings = self.mappings and [
+            {key: value for key, value in raw.items() if value is not None or key not in MAPPING_KEYS}
+            if isinstance(raw, dict) else raw for raw in self.mappings]
+        return {**super().to_params(), "mappings": mappings}
+
+    def with_kept(self, kept: Mapping[str, Any]) -> FloatingIPOptions:
+        """Return a copy that knows which pods the last run has found on other nodes."""
+        return replace(self, with_distant_pods=kept.get(KEPT_DISTANT_PODS, ()))
 
     def metadata_target(self) -> str:
         """Return the metadata server as ``ADDRESS:PORT``, empty if there is none."""

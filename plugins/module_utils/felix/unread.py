@@ -10,6 +10,7 @@ from typing import Any
 
 from ..cluster.kinds import ALLOW_EMPTY, MissingKindError, describe_missing, kinds_read
 from ..netfilter.nftables.model import NftChain
+from ..netfilter.nftables.own_table import rules_of
 from ..reconcile.context import RunContext
 from ..reconcile.definition import EarlierRuns
 from . import names
@@ -28,6 +29,9 @@ def rules_in(options: CalicoOptions, context: RunContext, sign: Sign) -> Iterato
     """Yield all these rules."""
     is_both = replaces_other_dataplane(options, context.node)
     [table] = context.tables
+    if sign.chain in names.IN_OWN_TABLE:
+        yield from (rule for family in context.families()
+                    for rule in rules_of(context.node.own_table(family), names.IN_OWN_TABLE[sign.chain]))
     if options.nftables or is_both:
         chain = names.nft_chain(table, sign.chain)
         yield from (rule for content in nftables_tables(context.node, context.families())

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from ...netfilter.model import IPV4, IPV6
+from ...reconcile.context import RunContext
 from ..desired import ManagerRules
 from ..options import EntryOptions
 from .listing import Listing
@@ -44,6 +45,8 @@ class EntryKind(Generic[Options]):
     is_same: Callable[[Any, Any], bool] = lambda _item, _named: True
     #: Raise ``ValueError`` for input that a task must not add, although a stored configuration may have it.
     check_task: Callable[[Options], None] = lambda _options: None
+    #: Return the options with all entries, completed from the node. The second argument has the earlier entries.
+    complete: Callable[[Options, Entries, RunContext], Options] = lambda options, _existing, _context: options
 
 
 def family_of_key(key: str) -> str:

@@ -87,6 +87,7 @@ class _EntryDetector(Generic[Options]):
             settings["families"] = None if families.issuperset(context.node.families()) else sorted(families)
         options = with_entries(options.with_detected({**settings, **self.kind.beside(options, objects, entries)}),
                                entries)
+        options = self.kind.complete(options, existing.entries, context)
         if task.remember and earlier.stored.get("cluster"):
             warnings.append("exclusive: a list of all entries replaces the cluster file in the last-applied "
                             "configuration of this module. Such a list does not follow the cluster")

@@ -40,6 +40,8 @@ def desired_rules(floating_ips: Iterable[FloatingIP], options: FloatingIPOptions
         warnings.append(f"enabled: False ignores {len(of_family) - len(enabled)} floating IPs of {family} "
                         f"({', '.join(skipped[:3])}{', …' * (len(skipped) > 3)}). To use them, set floatingIPs: "
                         "Enabled in the FelixConfiguration, or set enabled: true")
+    # The collection's own table has the rules of those with ports.
+    enabled = [floating for floating in enabled if floating.keys.ports is None]
     dnat, snat = aggregate(enabled)
     warnings += _conflicts(enabled, dnat, snat)
     if snat and not options.random_fully:
@@ -101,6 +103,13 @@ def stale_flows_between(before: Iterable[str], after: Iterable[str], family: str
         FlowSelector(family, frozenset({external}), 0, frozenset({(internal, 0)}), f"floating IP {external}",
                      "flows that began before its rules are not translated", untranslated=True)
         for external, internal in sorted(new.items()) if old.get(external, internal) == internal]
+
+
+def keeping_flows(selectors: Iterable[FlowSelector], floating_ips: Iterable[FloatingIP]) -> list[FlowSelector]:
+    """Return selectors that spare the flows of floating IPs whose rule only moves to or from the collection's table."""
+    pods = aggregate(floating_ips)[0]
+    return [selector._replace(keep=frozenset((pods[address], 0) for address in selector.addresses if address in pods))
+            for selector in selectors]
 
 
 def mappings_in(rules: Iterable[str]) -> dict[str, str]:

@@ -12,13 +12,19 @@ from itertools import chain
 from typing import Any
 
 from ...cluster.input import inline_mistakes, node_name_of, objects_by_kind
+from ...cluster.inside import ClusterAddresses
 from ...messages import first_names
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...netfilter.rules.addresses import parse_address
+from ...reconcile.context import RunContext
 from .. import names
 from ..entries.kind import Contents, Entries, EntryKind
 from ..entries.listing import Listing
-from ..options import BPF, FloatingIPOptions
+from ..options import BPF, MAPPING_KEYS, FloatingIPOptions
 from .chains import absent_rules, desired_rules, mappings_in
+from .mapping_keys import MappingKeys
+from .module import with_distant_pods
 from .named_pods import inline_floating_ips
 from .objects import FloatingIP, named_mappings, read_endpoints, read_mappings, split_bare_addresses
 
@@ -49,11 +55,14 @@ def _read_complete(options: FloatingIPOptions, objects: Sequence[Any], warnings:
                  *input_warnings]
     entries = _without_local_pod(options)
     ignored = []
+    inside = ClusterAddresses()
+    if any(floating.keys.outgoing for floating in floating_ips):
+        inside = ClusterAddresses.of(objects, options.pod_networks)
     for floating in floating_ips:
         if not (options.enabled or floating.openstack or options.removes_entries):
             ignored.append(floating.external.text)
             continue
-        entries.setdefault(floating.external.text, []).append(_entry_of(floating))
+        entries.setdefault(floating.external.text, []).append(_entry_of(floating, inside))
     if ignored:
         warnings.append(f"enabled: False ignores the floating IPs {first_names(ignored)}. To use them, set "
                         "floatingIPs: Enabled in the FelixConfiguration, or set enabled: true")
@@ -68,10 +77,12 @@ def _without_local_pod(options: FloatingIPOptions) -> Entries:
     return {mapping.external.text: [] for mapping in mappings if options.enabled}
 
 
-def _entry_of(floating: FloatingIP) -> dict[str, Any]:
+def _entry_of(floating: FloatingIP, inside: ClusterAddresses) -> dict[str, Any]:
     # The place in one task's list is no name in the list of all entries.
     endpoint = None if floating.endpoint.startswith("mappings[") else floating.endpoint
-    entry = {"external": floating.external.text, "internal": floating.internal.text, "endpoint": endpoint}
+    keys = floating.keys._replace(inside=inside) if floating.keys.outgoing and any(inside) else floating.keys
+    entry = {"external": floating.external.text, "internal": floating.internal.text, "endpoint": endpoint,
+             **keys.to_entry()}
     return {**entry, "is_named": True} if floating.is_named else entry
 
 
@@ -99,9 +110,24 @@ def _parse(listing: Listing) -> Contents:
     return Contents(entries, settings)
 
 
+def _with_own_table(options: FloatingIPOptions, existing: Entries, context: RunContext) -> FloatingIPOptions:
+    """Only the record has the keys of earlier tasks. Raise ``ValueError`` if the node shows that it lacks some."""
+    shown: dict[str, MappingKeys] = {}
+    if OWN_TABLE in context.node.table_names():
+        from .own_rules import keys_in
+
+        shown = {external: keys for family in FAMILIES
+                 for external, keys in keys_in(context.node.own_table(family)).items()}
+    known = {key for key, items in existing.items() if any(item.get(name) for item in items for name in MAPPING_KEYS)}
+    if unknown := sorted(shown.keys() - known):
+        raise ValueError(f"exclusive: the table {OWN_TABLE} has rules for {first_names(unknown)} that belong to no "
+                         "known entry. Run the module once with all entries and exclusive: true")
+    return replace(options, with_distant_pods=with_distant_pods(options, context))
+
+
 FLOATING_IP_ENTRIES: EntryKind[FloatingIPOptions] = EntryKind(
     _read, _parse, lambda options, family: desired_rules(read_mappings(options.mappings or ())[0], options, family)[0],
     absent_rules,
     # ``enabled`` has selected the entries of the task. It must not disable those of others.
     beside=lambda _options, _objects, _entries: {"enabled": True, "named_pods": None},
-    is_same=_is_same)
+    is_same=_is_same, complete=_with_own_table)

@@ -12,8 +12,14 @@ from typing import Any
 
 from ...cluster.input import ClusterFile, cluster_objects, inline_mistakes, node_name_of, objects_by_kind, read_input
 from ...cluster.kinds import WORKLOAD_KINDS, names_of_pods
+from ...cluster.lenient import mappings_among
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
+from ...node_state.local_pods import absent_pods
+from ...node_state.parts.announcements import ANNOUNCEMENTS
+from ...node_state.parts.network import NETWORK
 from ...reconcile.context import RunContext
+from ...reconcile.dataplane import DataplanePlan
 from ...reconcile.definition import Detection, EarlierRuns
 from ...reconcile.origin import Origin
 from ...reconcile.traffic import RELEASED
@@ -23,13 +29,14 @@ from ..detect.detect import Adjustment
 from ..detect.sources import Setting
 from ..module import Manager
 from ..names import FIP_DNAT, FIP_SNAT
-from ..options import FloatingIPOptions
+from ..options import KEPT_DISTANT_PODS, FloatingIPOptions
 from ..parameter import Sign
 from ..unread import has_rule, refuse_loss
-from .chains import absent_rules, desired_rules, stale_flows, stale_table_flows
+from .chains import absent_rules, desired_rules, keeping_flows, stale_flows, stale_table_flows
 from .named_pods import inline_floating_ips, misspelled_pod, passing_name_warnings, released_addresses, stale_warnings
 from .objects import (
     FloatingIP,
+    check_keys,
     named_mappings,
     node_address_warnings,
     read_endpoints,
@@ -64,13 +71,34 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
         return desired_rules(floating_ips, replace(options, random_fully=random_fully), family)
 
     manager = Manager(desired, absent_rules, [*warnings, *object_warnings])
-    return manager._replace(stale_flows=(stale_flows, stale_table_flows)) if options.conntrack_cleanup else manager
+    enabled = [floating for floating in floating_ips if options.has_desired_state
+               and (options.enabled or floating.openstack)]
+    _add_companion(enabled, options, objects, context)
+    if not options.conntrack_cleanup:
+        return manager
+    return manager._replace(stale_flows=(lambda *sides: keeping_flows(stale_flows(*sides), enabled),
+                                         lambda *sides: keeping_flows(stale_table_flows(*sides), enabled)))
+
+
+def _add_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions, objects: Sequence[Any] | None,
+                   context: RunContext) -> None:
+    """Give a run the collection's own table, if the node has it or needs it. Other runs load none of its code."""
+    node = context.node
+    if not (any(floating.keys.are_set for floating in floating_ips) or OWN_TABLE in node.table_names()
+            or node.read(ANNOUNCEMENTS)):
+        return
+    from .companion import companion_of
+
+    if any(floating.keys.outgoing for floating in floating_ips):
+        objects = cluster_objects(options, objects, [])
+    context.companion = companion_of(floating_ips, options, objects or ())
 
 
 def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
                  warnings: list[str]) -> tuple[list[FloatingIP], list[str]]:
     if not options.has_desired_state:
         return read_mappings(split_bare_addresses(options.mappings or ())[1])
+    check_keys(options.mappings or ())
     if names_of_pods(options.mappings) and options.named_pods is None:
         objects = cluster_objects(options, objects, warnings)
     # The controller compares the mappings with a file that it has sent.
@@ -125,9 +153,25 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
         context.misspelled_name = misspelled_pod(found.params, found.objects or (), context, earlier)
         # An audit copies the facts to JSON.
         context.node.facts[RELEASED] = sorted({*context.node.facts.get(RELEASED, ()), *released})
-    return found
+    if not task.has_desired_state or found.not_compared:
+        return found
+    return replace(found, params=replace(found.params, with_distant_pods=with_distant_pods(found.params, context)))
+
+
+def with_distant_pods(options: FloatingIPOptions, context: RunContext) -> list[str]:
+    """Return the floating IPs with ``announce`` whose fixed internal address no pod of this node has."""
+    given = [raw for raw in mappings_among(options.mappings) if raw.get("announce") and not raw.get("is_named")]
+    floating_ips = read_mappings(given)[0] if given and context.node.has(NETWORK) else []
+    absent = absent_pods(context.node, [floating.internal.text for floating in floating_ips]) if floating_ips else []
+    return sorted(floating.external.text for floating in floating_ips if floating.internal.text in absent)
+
+
+def _kept(options: FloatingIPOptions, plan: DataplanePlan) -> dict[str, Any]:
+    """Keep where the pods were, because none has started yet when a node restores its rules at boot."""
+    distant = {KEPT_DISTANT_PODS: list(options.with_distant_pods)} if options.with_distant_pods else {}
+    return {**_AS_FELIX.kept(options, plan), **distant}
 
 
 _AS_FELIX = calico_module(
     "floating_ip", FloatingIPOptions, read_manager, absent_rules, _keep_floating_ips, needed_kinds=needed_kinds)
-FLOATING_IP = replace(_AS_FELIX, detect=_detect)
+FLOATING_IP = replace(_AS_FELIX, detect=_detect, kept=_kept)

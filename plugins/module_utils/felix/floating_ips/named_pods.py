@@ -42,7 +42,7 @@ def locate(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[st
     if not mappings:
         return []
     exported = PodDirectory.of(objects) if options.named_pods is None else PodDirectory(options.named_pods)
-    followed, node = _followed_pods(objects), node_name_of(options.node_name)
+    followed, node = followed_pods(objects), node_name_of(options.node_name)
     located = []
     for mapping in mappings:
         family, in_export = mapping.external.family, exported.find(mapping.pod)
@@ -58,7 +58,8 @@ def locate(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[st
     return located
 
 
-def _followed_pods(objects: Sequence[Any]) -> PodDirectory | None:
+def followed_pods(objects: Sequence[Any]) -> PodDirectory | None:
+    """Return the pods of this node if the objects are those of the follower."""
     if LOCAL_POD not in kinds_read(objects):
         return None
     pods = objects_by_kind(objects, [LOCAL_POD])[LOCAL_POD]
@@ -76,7 +77,7 @@ def _unknown_pod(mapping: NamedMapping, options: FloatingIPOptions) -> MissingKi
 def inline_floating_ips(options: FloatingIPOptions, objects: Sequence[Any]) -> tuple[list[FloatingIP], list[str]]:
     """Return the floating IPs that ``mappings`` gives this node, and warnings. Raises what ``locate`` raises."""
     floating_ips, warnings = read_mappings(options.mappings or ())
-    named = [FloatingIP(mapping.external, parse_address(internal), mapping.pod, is_named=True)
+    named = [FloatingIP(mapping.external, parse_address(internal), mapping.pod, is_named=True, keys=mapping.keys)
              for mapping, internal, is_here in locate(options, objects, warnings) if is_here]
     return [*floating_ips, *named], warnings
 
@@ -143,7 +144,7 @@ def misspelled_pod(options: FloatingIPOptions, objects: Sequence[Any], context: 
         return ""
     exported = PodDirectory.of(objects) if options.named_pods is None else PodDirectory(options.named_pods)
     running, last_names = {*(options.pod_addresses or ()), *exported.names_by_address()}, _last_names(earlier)
-    for (external, pod, place), old in unplaced:
+    for (external, pod, place, _keys), old in unplaced:
         if old in running and not exported.find(pod).node and last_names.get(external.text) != pod:
             return (f"{place}: endpoint: {pod!r} is no running pod in the cluster's objects, and the floating IP "
                     f"{external.text} leads to a pod that runs, at {old}.")

@@ -15,6 +15,8 @@ from ...cluster.kinds import follows_pod
 from ...messages import one_line
 from ...netfilter.rules.addresses import Address, parse_address, parse_network
 from ..fields import read_address, read_objects
+from ..options import MAPPING_KEYS
+from .mapping_keys import MappingKeys, read_keys
 
 _POD_IPS = "cni.projectcalico.org/podIPs"
 _POD_IP = "cni.projectcalico.org/podIP"
@@ -37,6 +39,7 @@ class FloatingIP(NamedTuple):
     openstack: bool = False
     #: Whether the internal address was looked up by the name in ``endpoint``.
     is_named: bool = False
+    keys: MappingKeys = MappingKeys()
 
 
 class NamedMapping(NamedTuple):
@@ -47,6 +50,7 @@ class NamedMapping(NamedTuple):
     pod: str
     #: For messages, such as ``mappings[2]``.
     place: str
+    keys: MappingKeys = MappingKeys()
 
 
 def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
@@ -58,8 +62,8 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
     found = []
     for place, raw in flatten_lists("mappings", raws):
         item = FieldReader(place, raw, warnings)
-        # Only the entries that a node records have the last key.
-        item.reject_unknown_keys(("external", "internal", "endpoint", "is_named"))
+        # Only the entries that a node records have the last two keys.
+        item.reject_unknown_keys(("external", "internal", "endpoint", *MAPPING_KEYS, "is_named", "inside"))
         if follows_pod(raw):
             continue
         external = read_address(item, "external", raw.get("external"))
@@ -73,7 +77,7 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
             item.warn("external", external.text, f"is a private address, and internal ({internal.text}) is not. Are "
                       "they swapped? internal is the address of the pod")
         found.append(FloatingIP(external, internal, item.text(raw, "endpoint", "endpoint") or place,
-                                is_named=bool(raw.get("is_named"))))
+                                is_named=bool(raw.get("is_named")), keys=read_keys(item, raw)))
     return found, warnings
 
 
@@ -96,7 +100,21 @@ def named_mappings(raws: Iterable[object], warnings: list[str]) -> Iterator[Name
             namespace, _slash, name = item.text(raw, "endpoint", "endpoint").partition("/")
             if not (is_name(namespace) and is_name(name)):
                 raise item.error("endpoint", raw["endpoint"], "is not NAMESPACE/NAME of a pod, and internal is missing")
-            yield NamedMapping(read_address(item, "external", raw.get("external")), raw["endpoint"], place)
+            yield NamedMapping(read_address(item, "external", raw.get("external")), raw["endpoint"], place,
+                               read_keys(item, raw))
+
+
+def check_keys(raws: Iterable[object]) -> None:
+    """Raise :class:`ObjectError` if two mappings have one address, and one of them has a key that goes beyond Felix."""
+    first: dict[str, tuple[str, Any]] = {}
+    for place, raw in flatten_lists("mappings", raws):
+        item = FieldReader(place, raw, [])
+        external, keys = read_address(item, "external", raw.get("external")), read_keys(item, raw)
+        content = keys, raw.get("internal") or raw.get("endpoint")
+        other_place, other = first.setdefault(external.text, (place, content))
+        if other != content and (keys.are_set or other[0].are_set):
+            raise item.error("external", external.text, f"is also in {other_place}. An address with announce, outgoing "
+                             "or ports can have only one mapping")
 
 
 def read_endpoints(raws: Iterable[object], node_name: str) -> tuple[list[FloatingIP], list[str]]:

@@ -70,6 +70,8 @@ class PodDirectory(NamedTuple):
     owners: Mapping[str, str] = {}
     #: For a snapshot, which has read the Pods and kept few: the namespaces with endpoints or floating IPs. Else None.
     left_out: Sequence[str] | None = None
+    #: The UID of each Pod that has one.
+    uids: Mapping[str, str] = {}
 
     @classmethod
     def of(cls, items: Iterable[Any], has_all: bool = False) -> PodDirectory:
@@ -85,7 +87,9 @@ class PodDirectory(NamedTuple):
         directory = cls(pods, (), True, dict(_nodes_of_addresses(kinds)), node_names,
                         {name: addresses for name, pod in by_name.items()
                          if not pods[name].addresses and (addresses := sorted(_running_addresses(pod)))},
-                        {name: owner for name, pod in by_name.items() if (owner := _renaming_owner(pod))})
+                        {name: owner for name, pod in by_name.items() if (owner := _renaming_owner(pod))},
+                        uids={name: str(uid) for name, pod in by_name.items()
+                              if (uid := value_at(pod, "metadata", "uid"))})
         return directory if has_all or ALL_PODS in kinds[MARKER_KIND] else directory._with_endpoints(kinds)
 
     def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> PodDirectory:

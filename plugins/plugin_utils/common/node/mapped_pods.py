@@ -79,5 +79,5 @@ class MappedPods:
         # The follower can know a newer address than the export.
         counts = Counter(mapping.external.text for mapping in self._named)
         counts.update(floating.external.text for floating in self._given)
-        names.update({external.text: pod for external, pod, _place in self._named if counts[external.text] == 1})
+        names.update({external.text: pod for external, pod, *_rest in self._named if counts[external.text] == 1})
         return {external: printable(one_line(name)) for external, name in names.items() if external in rules}

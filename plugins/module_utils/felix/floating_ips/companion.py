@@ -1,0 +1,56 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The dataplane that a run of ``floating_ip`` writes beside Felix's chains, for the keys that go beyond Felix."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from ...cluster.inside import ClusterAddresses, unknown_pods_error
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.own_table import FIP_DNAT, FLOATING_IP_MODULE, rules_of
+from ...reconcile.own_table.dataplane import OwnTableDataplane
+from ..options import FloatingIPOptions
+from .chains import keeping_flows, stale_flows_between
+from .objects import FloatingIP
+from .own_rules import render_part
+
+
+def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
+                 objects: Sequence[Any]) -> OwnTableDataplane:
+    """Return the dataplane. ``floating_ips``: the enabled ones of this node. Raises ``ValueError``."""
+    families = options.families or FAMILIES
+    own = sorted({floating.external.text: floating for floating in floating_ips
+                  if floating.keys.are_set and floating.external.family in families}.values())
+    if own and options.bpf:
+        raise ValueError(f"mappings: {own[0].external.text} has announce, outgoing or ports, which need rules that "
+                         "packets do not meet with dataplane: 'bpf'")
+    inside = ClusterAddresses.of(objects, options.pod_networks).joined(floating.keys.inside for floating in own)
+    _check_outgoing([floating for floating in own if floating.keys.outgoing], inside)
+
+    def desired(family: str) -> NftTable | None:
+        of_family = [floating for floating in own if floating.external.family == family]
+        announced = [floating.external.text for floating in of_family if floating.keys.announce
+                     and (floating.is_named or floating.external.text not in options.with_distant_pods)]
+        return render_part(family, of_family, announced, inside.in_family(family))
+
+    def stale_flows(family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:
+        selectors = stale_flows_between(rules_of(before, FIP_DNAT), rules_of(after, FIP_DNAT), family)
+        return keeping_flows(selectors, floating_ips) if options.conntrack_cleanup else []
+
+    return OwnTableDataplane(FLOATING_IP_MODULE, desired, stale_flows=stale_flows, families=families)
+
+
+def _check_outgoing(floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> None:
+    sources: dict[str, str] = {}
+    for external, internal, *_rest in floating_ips:
+        place = f"mappings: {external.text}: outgoing"
+        if not inside.has_pod(internal.text):
+            raise unknown_pods_error(place, internal.family, internal.text)
+        if sources.setdefault(internal.text, external.text) != external.text:
+            raise ValueError(f"{place}: True, but the pod {internal.text} already leaves with "
+                             f"{sources[internal.text]}. Set it on only one of them")

@@ -1,0 +1,81 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Writes and reads the part of ``floating_ip`` in the collection's table.
+
+A client connects to a floating IP with ``ports``. The chain ``fip-dnat`` sees only the first packet. It translates that
+if its port is open, and otherwise drops it. Felix's chain has no rule for this address: it can be in iptables-legacy,
+where it would outlast a flush of nftables, and open all ports.
+
+With ``outgoing``, ``fip-outgoing`` gives the address to the connections of the pod that leave the cluster. With
+``announce``, the address is in the set ``fip-announced``, from which the announcements follow.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+from itertools import groupby
+
+from ...cluster.inside import ClusterAddresses
+from ...netfilter.nftables import own_table
+from ...netfilter.nftables.model import NFT_FAMILIES, NftChain, NftSet, NftTable
+from ...netfilter.nftables.own_table import announced_in, base_chain, rules_of, set_of_addresses
+from .mapping_keys import MappingKeys, PortRange, joined_ports
+from .objects import FloatingIP
+
+#: Before the translations of all other programs. That of the source also comes before ``egress_nat``.
+_DNAT_PRIORITY, _SNAT_PRIORITY, _FORWARD_PRIORITY = -101, 98, -1
+_open_ports = re.compile(r"ip6? daddr (\S+) (tcp|udp|sctp) dport \{? ?([0-9, -]+?) ?\}? dnat to ").match
+_outgoing = re.compile(r"ip6? saddr \S+ snat to (\S+)").match
+
+
+def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Collection[str],
+                inside: ClusterAddresses) -> NftTable | None:
+    """Return the part for the floating IPs of one family; None if they need none."""
+    ip, sets, chains = NFT_FAMILIES[family], dict[str, NftSet](), dict[str, NftChain]()
+    restricted = [floating for floating in floating_ips if floating.keys.ports]
+    if restricted:
+        chains[own_table.FIP_DNAT] = NftChain((), [rule for floating in restricted for rule in _dnat(ip, floating)])
+        for name, hook in ((own_table.FIP_PREROUTING, "prerouting"), (own_table.FIP_OUTPUT, "output")):
+            chains[name] = base_chain("nat", hook, _DNAT_PRIORITY, [f"jump {own_table.FIP_DNAT}"])
+    # A pod that connects to its own floating IP would not accept a packet from its own address.
+    snat = [f"{ip} daddr {internal.text} {ip} saddr {internal.text} snat to {external.text}"
+            for external, internal, *_rest in restricted]
+    if outgoing := [floating for floating in floating_ips if floating.keys.outgoing]:
+        rules = own_table.inner_connections(family, inside.pods)
+        if inside.nodes:
+            sets[own_table.FIP_NODES] = set_of_addresses(family, inside.nodes)
+            rules.append(f"{ip} daddr @{own_table.FIP_NODES} return")
+        rules += [f"{ip} saddr {floating.internal.text} snat to {floating.external.text}" for floating in outgoing]
+        chains[own_table.FIP_OUTGOING] = NftChain((), rules)
+        snat.append(f"jump {own_table.FIP_OUTGOING}")
+    if snat:
+        chains[own_table.FIP_SNAT] = base_chain("nat", "postrouting", _SNAT_PRIORITY, snat)
+    if announced:
+        sets[own_table.FIP_ANNOUNCED] = set_of_addresses(family, announced)
+        # Packets that belong to no tracked connection are not translated, and would circle.
+        chains[own_table.FIP_FORWARD] = base_chain("filter", "forward", _FORWARD_PRIORITY,
+                                                   [f"{ip} daddr @{own_table.FIP_ANNOUNCED} drop"])
+    return NftTable(sets, chains) if chains else None
+
+
+def _dnat(ip: str, floating: FloatingIP) -> Iterator[str]:
+    for protocol, ranges in groupby(floating.keys.ports or (), lambda ports: ports.protocol):
+        numbers = [ports.numbers for ports in ranges]
+        listed = f"{{ {', '.join(numbers)} }}" if numbers[1:] else numbers[0]
+        yield f"{ip} daddr {floating.external.text} {protocol} dport {listed} dnat to {floating.internal.text}"
+    yield f"{ip} daddr {floating.external.text} drop"
+
+
+def keys_in(table: NftTable | None) -> dict[str, MappingKeys]:
+    """Return the keys that a table shows, by floating IP."""
+    ports: dict[str, list[PortRange]] = {}
+    for match in filter(None, map(_open_ports, rules_of(table, own_table.FIP_DNAT))):
+        ranges = (text.split("-") for text in match[3].split(", "))
+        ports.setdefault(match[1], []).extend(PortRange(match[2], int(ends[0]), int(ends[-1])) for ends in ranges)
+    outgoing = {match[1] for match in filter(None, map(_outgoing, rules_of(table, own_table.FIP_OUTGOING)))}
+    announced = set(announced_in(table))
+    return {external: MappingKeys(external in announced, external in outgoing,
+                                  joined_ports(ports[external]) if external in ports else None)
+            for external in sorted({*ports, *outgoing, *announced})}
