@@ -62,6 +62,7 @@ nav:
           - floating_ip: modules/floating_ip.md
           - service_loop_block: modules/service_loop_block.md
           - calico_host_ips: modules/calico_host_ips.md
+          - egress_nat: modules/egress_nat.md
           - Shared options and results: modules/shared.md
       - Roles:
           - node: roles/node/README.md

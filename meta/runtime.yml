@@ -6,6 +6,7 @@ action_groups:
   nodenet:
     - calico_host_ips
     - calico_masq
+    - egress_nat
     - floating_ip
     - kube_nat_chains
     - service_loop_block
@@ -24,6 +25,8 @@ plugin_routing:
     calico_host_ips:
       action_plugin: metal.nodenet.kube_nat_chains
     calico_masq:
+      action_plugin: metal.nodenet.kube_nat_chains
+    egress_nat:
       action_plugin: metal.nodenet.kube_nat_chains
     floating_ip:
       action_plugin: metal.nodenet.kube_nat_chains

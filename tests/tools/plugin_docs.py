@@ -43,7 +43,7 @@ WRITING, INSPECTING, CHANGING, ROLES, PLUGINS, FILTERS = SECTIONS = (
     "Modules that write rules", "Modules that inspect", "Modules for your own change windows", "Roles and playbooks",
     "Inventory and connection", "Filters")
 CALICO_MODULES = ("calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")
-RULE_MODULES = ("kube_nat_chains", *CALICO_MODULES)
+RULE_MODULES = ("kube_nat_chains", *CALICO_MODULES, "egress_nat")
 #: The page with what the rule modules get from doc fragments.
 SHARED = "shared"
 PUBLIC = {WRITING: (*RULE_MODULES, SHARED, "ipvs_cleanup"),
@@ -212,13 +212,13 @@ def _links_to_shared(options: dict[str, Any], own: dict[str, Any]) -> dict[str, 
 
 def _shared_page(documented: dict[str, Any]) -> str:
     """Return the page with the options, notes and results that several rule modules have."""
-    common, calico, *others = (_inherited(name, documented[NAMESPACE + name]) for name in RULE_MODULES)
-    if any(other != calico for other in others) or common["attributes"] != calico["attributes"]:
+    common, calico, *others, egress = (_inherited(name, documented[NAMESPACE + name]) for name in RULE_MODULES)
+    if any(other != calico for other in others) or egress != common or common["attributes"] != calico["attributes"]:
         raise SystemExit(f"a module overrides a doc fragment, which docs/modules/{SHARED}.md cannot show")
-    proxy, *of_calico = (f"[`{name}`]({name}.md)" for name in RULE_MODULES)
+    proxy, *of_calico, of_egress = (f"[`{name}`]({name}.md)" for name in RULE_MODULES)
     head = [MARK.format(source="plugins/doc_fragments/"), "# Shared options and results",
-            "What the five rule modules have in common.",
-            f"These are {proxy} and the Calico modules: {', '.join(of_calico)}."]
+            "What the six rule modules have in common.",
+            f"These are {proxy}, {of_egress} and the Calico modules: {', '.join(of_calico)}."]
     of_felix = {name: option for name, option in calico["options"].items() if name not in common["options"]}
     return _joined(head, {
         "Options of all modules": list(_options(_with_details(common["options"], SHARED))),

@@ -18,7 +18,7 @@ from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
 
 #: The modules whose configuration can be stored, in the order in which the node agent runs them.
-MODULE_ORDER = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")
+MODULE_ORDER = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips", "egress_nat")
 
 #: A module's parameters, as Ansible validated them. They are stored as JSON.
 Params = dict[str, Any]
@@ -74,8 +74,9 @@ class Configuration(NamedTuple):
         stored = {name: value for name, value in options.to_params().items() if name not in _SINGLE_RUN}
         if module in _ALLOW_EMPTY_ONCE:
             stored.pop("allow_empty", None)
-        if not stored.get("named_pods"):
-            stored.pop("named_pods", None)
+        for name in ("named_pods", "pod_networks"):
+            if not stored.get(name):
+                stored.pop(name, None)
         return cls(module, stored, options.cluster_sha256 or None, explicit=sorted(explicit))
 
     def options_for_rerun(self, table: type[ModuleOptions]) -> ModuleOptions:

@@ -23,7 +23,7 @@ from .last_applied import Configuration, cluster_copy
 
 #: The options that have objects or entries.
 OBJECT_OPTIONS = ("cluster", "services", "endpoint_slices", "pools", "hosts", "mappings", "objects", "cidrs",
-                  "bgp_configuration", "addresses", "named_pods")
+                  "bgp_configuration", "addresses", "named_pods", "entries")
 
 
 class LastInput(NamedTuple):

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from ..egress.module import EGRESS_NAT
 from ..felix.floating_ips.module import FLOATING_IP
 from ..felix.host_ips.module import CALICO_HOST_IPS
 from ..felix.masquerade.module import CALICO_MASQ
@@ -15,4 +16,4 @@ from ..reconcile.states import ModuleOptions
 
 #: In the order of ``last_applied.MODULE_ORDER``.
 MODULES: dict[str, ModuleDefinition[ModuleOptions]] = {module.name: module for module in (
-    KUBE_NAT_CHAINS, CALICO_MASQ, FLOATING_IP, SERVICE_LOOP_BLOCK, CALICO_HOST_IPS)}
+    KUBE_NAT_CHAINS, CALICO_MASQ, FLOATING_IP, SERVICE_LOOP_BLOCK, CALICO_HOST_IPS, EGRESS_NAT)}

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from ..egress.options import EgressOptions
 from ..felix.options import FloatingIPOptions, HostIPOptions, MasqueradeOptions, ServiceLoopOptions
 from ..kube_proxy.arguments import ProxyParams
 
@@ -17,4 +18,5 @@ ARGUMENTS: dict[str, dict[str, Any]] = {
     "floating_ip": FloatingIPOptions.module_arguments(),
     "service_loop_block": ServiceLoopOptions.module_arguments(),
     "calico_host_ips": HostIPOptions.module_arguments(),
+    "egress_nat": EgressOptions.module_arguments(),
 }

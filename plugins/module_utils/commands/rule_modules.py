@@ -17,6 +17,9 @@ def definition_of(name: str) -> Any:
     if name == "calico_host_ips":
         from ..felix.host_ips.module import CALICO_HOST_IPS
         return CALICO_HOST_IPS
+    if name == "egress_nat":
+        from ..egress.module import EGRESS_NAT
+        return EGRESS_NAT
     from ..felix.entries.task import with_single_entries
     if name == "calico_masq":
         from ..felix.masquerade.entries import MASQUERADE_ENTRIES

@@ -27,6 +27,7 @@ from ..finding import text_of
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
+from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..reconcile.context import WriteNeeded
 from ..reconcile.node_harm import HARMS
 from ..reconcile.owner import is_followed_node
@@ -65,6 +66,7 @@ def main() -> None:
     else:
         run.look(steps)
         run.find_cut_bridges(steps)
+        _warn_about_left_egress(steps, run.results)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
@@ -93,6 +95,18 @@ def _update_stored(steps: Sequence[_Step]) -> list[str]:
                 options["remember"] = True
                 remembering.append(step["name"])
     return remembering
+
+
+def _warn_about_left_egress(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:
+    """Add a warning if healing keeps entries of ``egress_nat``, although the run has no such step."""
+    modules = [step for step in steps if step["module"] in MODULE_ORDER and not step["options"].get("saves")]
+    if not modules or any(step["module"] == EGRESS_MODULE for step in modules):
+        return
+    with suppress(NetfilterError):
+        if has_configuration(StateDir(modules[0]["options"].get("state_dir") or DEFAULT_PATH), EGRESS_MODULE):
+            results[modules[0]["name"]].setdefault(WARNINGS, []).append(
+                f"this node keeps its entries of {EGRESS_MODULE}, but this run does not compare them. If you have "
+                "deleted node_egress to remove them, set node_egress: []")
 
 
 def _other_guard(steps: Sequence[_Step]) -> _Result:

@@ -125,6 +125,14 @@ argument_specs:
         type: list
         elements: dict
         options:
+          announce:
+            description:
+              - The pod's node answers ARP or neighbour discovery for the address,
+                and tells its neighbours after each move. It does not get the address
+                itself, so its own programs cannot use it.
+              - The module refuses an address for which another machine already
+                answers.
+            type: bool
           endpoint:
             description:
               - The pod as C(NAMESPACE/NAME). Its address and node come from the
@@ -143,6 +151,21 @@ argument_specs:
               - A fixed address of the pod, of the same family. The module warns
                 if O(calico_nat_cluster) contradicts it.
             type: str
+          outgoing:
+            description:
+              - Servers outside the cluster see this address as the source of the
+                pod's connections. This needs the Nodes in O(calico_nat_cluster),
+                or O(calico_nat_pod_networks).
+            type: bool
+          ports:
+            description:
+              - Only these ports are reachable, such as V(25), V(53/udp) or V(8000-8010).
+                The default protocol is TCP. All other new connections are dropped,
+                also ping. Open connections stay.
+              - Such a mapping has no rule in Felix's chains, so that no flush can
+                leave it open.
+            type: list
+            elements: raw
       calico_nat_floating_ip_metadata_address:
         description:
           - Address of the OpenStack metadata server, as C(ADDRESS) or C(ADDRESS:PORT).

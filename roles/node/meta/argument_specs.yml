@@ -132,6 +132,20 @@ argument_specs:
             accepted.
         type: list
         elements: str
+      node_egress: &node_egress
+        description:
+          - The source addresses of the connections that pods open, as the option C(entries) of
+            M(metal.nodenet.egress_nat) has them. The first entry that matches decides. Variables such as
+            C(node_egress__billing) add entries after these, in the order of their names. To remove all, set an empty
+            list. The tag is C(calico_nat), but C(node_calico_nat) need not be on.
+        type: list
+        elements: dict
+      node_pod_networks: &node_pod_networks
+        description:
+          - For O(node_egress) and for floating IPs with C(outgoing), the networks of pods that neither the Nodes nor
+            the IPPools of the cluster show.
+        type: list
+        elements: str
       node_expect: &node_expect
         description:
           - Connections that must work, or must not. Each entry has the keys C(from) and C(to), and can have C(works),
@@ -192,6 +206,8 @@ argument_specs:
       node_diff_limit: *node_diff_limit
       node_refuse: *node_refuse
       node_accept: *node_accept
+      node_egress: *node_egress
+      node_pod_networks: *node_pod_networks
       node_expect: *node_expect
       node_probe_expectations: *node_probe_expectations
       node_guard: *node_guard

@@ -25,6 +25,7 @@ _LAYERS = (
     ("agent", "system"),
     ("audit", "probes"),
     ("diagnosis", "expectations"),
+    ("egress",),
     ("kube_proxy", "felix", "sender"),
     ("cluster",),
     ("reconcile",),

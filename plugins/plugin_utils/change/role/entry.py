@@ -145,7 +145,7 @@ class HostEntry:
     @cached_property
     def modules(self) -> list[str]:
         """The modules that tags and variables select."""
-        return selected_modules(self.variables, self.parts)
+        return selected_modules(self.variables, self.parts, self.request)
 
     @cached_property
     def window_settings(self) -> WindowSettings:

@@ -12,11 +12,13 @@ from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.blanks import Blank, read_blanks
 from ....module_utils.commands.rule_modules import mode_after
+from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
 from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.role_arguments import file_removal_arguments, persist_arguments, prepare_arguments
 from ...common.runtime.inner_action import module_defaults
 from ...common.selection.tags import CALICO_NAT, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES
 from ...common.variables.settings import (
+    CALICO_MODULES,
     KUBE_PROXY,
     Options,
     Variables,
@@ -34,10 +36,14 @@ _GROUP = "group/metal.nodenet.nodenet"
 _OF_PERSISTENCE = {"state_dir": "node_state_dir"}
 
 
-def selected_modules(variables: Variables, parts: Collection[str]) -> list[str]:
+def selected_modules(variables: Variables, parts: Collection[str], request: RoleRequest) -> list[str]:
     """Return the modules of some parts of the role that the variables switch on."""
     modules = [module for module in audited_modules(variables, has_calico=False)
                if (KUBE_NAT if module == KUBE_PROXY else CALICO_NAT) in parts]
+    # A removal also takes the entries whose variable is already deleted.
+    is_removal = request.role == NODE and (request.removes or variables.read("node_state") == "absent")
+    if is_removal and CALICO_NAT in parts and EGRESS_MODULE not in modules:
+        modules.append(EGRESS_MODULE)
     # Saved files do not contain the node's addresses.
     if "calico_host_ips" in modules and variables.read("calico_nat_saves") and not is_given(
             "calico_nat_host_ips_addresses", variables):
@@ -49,11 +55,11 @@ def read_steps(task: Any, variables: Variables, parts: Collection[str], request:
                snapshot: Mapping[str, Any]) -> dict[str, Options]:
     """Return the options by step, in the order of a write. ``snapshot``: the result of ``read_snapshot``."""
     modules = {module: _step_options(task, module, variables, gate, snapshot)
-               for module in selected_modules(variables, parts)}
+               for module in selected_modules(variables, parts, request)}
     if proxy := modules.get(KUBE_PROXY):
         # Calico's dataplane can follow this mode, and a node that is not written yet still shows the old one.
         mode = mode_after({}, proxy.values.get("state"), proxy.values.get("mode"))
-        for options in (options for module, options in modules.items() if module != KUBE_PROXY):
+        for options in (options for module, options in modules.items() if module in CALICO_MODULES):
             options.values["kube_proxy_mode"] = mode
     steps = _removal(variables, parts, modules) if request.removes else _write(variables, parts, modules, request.role)
     return {step: Options(*plain(options)) for step, options in steps.items()}

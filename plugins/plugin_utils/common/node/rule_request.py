@@ -31,6 +31,7 @@ from ..runtime.transfer import ensure_on_node, remote_state_dir
 from ..variables.option_variables import rewrite_messages
 from ..variables.settings import Options, Variables
 from .mapped_pods import MappedPods
+from .selected_pods import SelectedPods
 
 display = Display()
 
@@ -59,6 +60,7 @@ class RuleRequest(NamedTuple):
         warnings = list(result.pop(WARNINGS, None) or ())
         if source and arguments.get("state") != "absent":
             warnings += MappedPods(arguments, source.path).warnings()
+            warnings += SelectedPods(arguments, source.path).warnings()
         if warnings:
             result["warnings"] = [*(result.get("warnings") or ()), *warnings]
         if source:
@@ -129,6 +131,9 @@ class RuleRequests:
             self._send_cluster_file(arguments, cluster.file)
             arguments.update(MappedPods(arguments, cluster.file.path).arguments(),
                              node_candidates=cluster.node_candidates)
+            # Without a candidate, the node finds its name by its addresses.
+            names = cluster.node_candidates and [str(arguments.get("node_name")), *cluster.node_candidates]
+            arguments.update(SelectedPods(arguments, cluster.file.path).arguments(names))
         except ClusterFileError as error:
             raise AnsibleActionFail(options.name_variables(str(error))) from None
         return RuleRequest(options, arguments, cluster.file)

@@ -30,7 +30,8 @@ ENTRY_LISTS = {
     "calico_nat_floating_ip_objects": ("floating_ip", "objects"),
     "calico_nat_service_loop_block_cidrs": ("service_loop_block", "cidrs"),
     "calico_nat_service_loop_block_pools": ("service_loop_block", "pools"),
-    "calico_nat_host_ips_addresses": ("calico_host_ips", "addresses")}
+    "calico_nat_host_ips_addresses": ("calico_host_ips", "addresses"),
+    "node_egress": ("egress_nat", "entries")}
 EXPECT = "node_expect"
 WITH_SUFFIX = (*ENTRY_LISTS, EXPECT)
 #: Objects in these lists may leave out their kind.

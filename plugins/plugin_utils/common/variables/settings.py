@@ -23,6 +23,7 @@ from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.commands.internal_options import INTERNAL_OPTIONS
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
+from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
 from ....module_utils.option_table import is_set
 from ....module_utils.state_dir import DEFAULT_PATH
 from ..arguments import given_arguments, given_options
@@ -40,13 +41,16 @@ from .site import is_our_playbook, site_paths
 from .variable_table import PLAYBOOK_VARIABLES, VARIABLES
 
 KUBE_PROXY = "kube_nat_chains"
-CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
+CALICO_MODULES = tuple(name for name in MODULE_ORDER if name not in (KUBE_PROXY, EGRESS_MODULE))
+#: The list of ``egress_nat``. For its other options, that module shares the variables of Calico's modules.
+EGRESS = "node_egress"
 #: The variables of the role ``node`` by option.
 NODE_VARIABLES = {
     "node_name": "node_name", "node_labels": "node_labels", "node_addresses": "node_addresses",
     "expect_plan": "node_expect_plans",
     **{option: f"node_{option}" for option in ("cluster", "state", "state_dir", "families", "backend", "lock_timeout",
-                                               "takeover", "verify", "diff_limit", "refuse", "remember", "guard")}}
+                                               "takeover", "verify", "diff_limit", "refuse", "remember", "guard",
+                                               "pod_networks")}}
 #: The key of a playbook's snapshot that has the files of ``node_cluster``, if they are its source.
 OF_NODE_CLUSTER = "of_node_cluster"
 #: Options that all modules of Calico have. They share one variable.
@@ -248,6 +252,8 @@ def audited_modules(variables: Variables, has_calico: bool) -> list[str]:
     modules = [KUBE_PROXY] if variables.is_on("node_kube_nat", True) else []
     if variables.is_on("node_calico_nat", has_calico):
         modules += [name for name in CALICO_MODULES if variables.is_on(prefix_of(name), True)]
+    if EGRESS in variables.raw or parts_of(EGRESS, variables.raw):
+        modules.append(EGRESS_MODULE)
     return modules
 
 
@@ -294,6 +300,8 @@ def _named_options(variables: Variables) -> Options:
 
 
 def _role_name(module: str, option: str) -> str:
+    if option in ("entries", "pod_networks"):
+        return NODE_VARIABLES.get(option, EGRESS)
     if module == KUBE_PROXY or option not in _CALICO_OPTIONS:
         return f"{prefix_of(module)}_{option}"
     return "calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"

@@ -1,0 +1,94 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads and checks the entries of ``egress_nat``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from ipaddress import ip_address
+from typing import Any, NamedTuple
+
+from ..cluster.fields import FieldReader, is_name
+from ..felix.fields import read_address, read_network
+from ..netfilter.model import FAMILIES
+from ..netfilter.nftables.egress_rules import KEEP
+from ..netfilter.rules.addresses import Network
+
+#: In place of a pod's name: all pods of the namespace.
+ANY_POD = "*"
+
+
+class EgressEntry(NamedTuple):
+    """One entry of the list."""
+
+    #: For messages, such as ``entries[2]``.
+    place: str
+    #: The key ``from``.
+    source: str
+    #: None if the source names pods.
+    network: Network | None
+    #: None for all that is outside the cluster.
+    destinations: Sequence[Network] | None
+    #: An address, or ``KEEP``.
+    address: str
+    #: Those in which it has rules.
+    families: Sequence[str]
+
+
+def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list[EgressEntry]:
+    """Return the entries in their order. Raises :class:`ObjectError`."""
+    return [_read_entry(FieldReader(f"entries[{index}]", raw, warnings), f"entries[{index}]", raw)
+            for index, raw in enumerate(raws)]
+
+
+def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any]) -> EgressEntry:
+    source = item.text(raw, "from", "from")
+    network = None if names_pods(source) else _read_source(item, source)
+    address, family = _read_new_source(item, raw.get("address"))
+    if network and family not in ("", network.family):
+        raise item.error("address", address, f"is not of the same family as {network.text}")
+    family = network.family if network else family
+    if raw.get("to") is None:
+        return EgressEntry(place, source, network, None, address, [family] if family else FAMILIES)
+    destinations = _read_destinations(item, raw, family)
+    return EgressEntry(place, source, network, destinations, address,
+                       sorted({destination.family for destination in destinations}))
+
+
+def names_pods(source: object) -> bool:
+    """Return whether the key ``from`` is NAMESPACE/POD or NAMESPACE/*. A namespace has neither dots nor colons."""
+    namespace, _slash, pod = str(source).partition("/")
+    return is_name(namespace) and not {".", ":"} & {*namespace} and (pod == ANY_POD or is_name(pod))
+
+
+def _read_source(item: FieldReader, source: str) -> Network:
+    if not {".", ":"} & {*source.partition("/")[0]}:
+        raise item.error("from", source, "is not a network, NAMESPACE/POD or NAMESPACE/*")
+    return read_network(item, "from", source, or_address=True)
+
+
+def _read_new_source(item: FieldReader, value: object) -> tuple[str, str]:
+    """Return the address and its family, which is empty for ``KEEP``."""
+    if value == KEEP:
+        return KEEP, ""
+    if not {".", ":"} & {*str(value)}:
+        raise item.error("address", value, f"is neither an IP address nor {KEEP}")
+    address = read_address(item, "address", value)
+    kind = ip_address(address.text)
+    if kind.is_loopback or kind.is_unspecified or kind.is_multicast or kind.is_link_local:
+        raise item.error("address", value, "cannot be the source of a connection to another network")
+    return address.text, address.family
+
+
+def _read_destinations(item: FieldReader, raw: Mapping[str, Any], family: str) -> list[Network]:
+    texts = item.texts(raw, "to", "to")
+    if not texts or any(text.endswith("/0") for text in texts):
+        raise item.error("to", raw["to"], "selects nothing or everything. For all that is outside the cluster, leave "
+                         "out this key")
+    destinations = [read_network(item, f"to[{index}]", text, or_address=True) for index, text in enumerate(texts)]
+    for index, destination in enumerate(destinations):
+        if family not in ("", destination.family):
+            raise item.error(f"to[{index}]", texts[index], f"is not {family}, as from or address is. Give each family "
+                             "its own entry")
+    return destinations
