@@ -11,9 +11,9 @@ from itertools import chain
 
 from ...module_utils.commands.in_container import TracedEnd
 from ...module_utils.expectations.reasons import BY_FLOATING_IP
-from .calico import describe_claims, duplicate_text
 from .checks import Check, FailureCause
 from .containers import Containers
+from .entries.calico import describe_claims, duplicate_text
 from .network import GATEWAY
 from .plan import Plan
 

@@ -16,9 +16,9 @@ from ansible.constants import LOCALHOST
 
 from ...module_utils.cluster.kinds import names_of_pods
 from ...module_utils.expectations.layout import is_within, valid_networks
-from .calico import CalicoChecks
 from .earlier import NEW_HOST
-from .egress import EgressChecks
+from .entries.calico import CalicoChecks
+from .entries.egress import EgressChecks
 from .expected import NodeExpectations
 from .export import Export, value, varied
 from .likeness import Likeness

@@ -16,7 +16,7 @@ from ...module_utils.trace.compare.effects import LOSSES
 from ..change.judge.gate import BY_CAUSE
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
-from .calico import CalicoChecks
+from .entries.calico import CalicoChecks
 from .export import Export, Item, value
 from .kept_proxy import stand_in_options
 from .nodes import Node

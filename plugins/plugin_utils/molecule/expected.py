@@ -23,8 +23,8 @@ from ...module_utils.netfilter.model import FAMILIES
 from ...module_utils.trace.model.ranges import intersect, subtract, union
 from ...module_utils.trace.model.values import INTERNET, network_ranges
 from ..common.variables.expect_variables import requested_entry
-from .calico import CalicoChecks
 from .checks import EXPECTATION, Checks
+from .entries.calico import CalicoChecks
 from .export import Export
 from .network import GATEWAY, Network
 from .nodes import Node

@@ -18,11 +18,11 @@ from ...module_utils.messages import join_first, one_line, printable
 from ...module_utils.netfilter.model import FAMILIES
 from ...module_utils.trace.compare.effects import LOSSES
 from ..common.variables.entry_lists import EXPECT, parts_of
-from .calico import AddressClaim, CalicoChecks, add_lacking_mappings
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
 from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks, writer_changes
-from .egress import add_entries_without_pods, add_shared_addresses
+from .entries.calico import AddressClaim, CalicoChecks, add_lacking_mappings
+from .entries.egress import add_entries_without_pods, add_shared_addresses
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
 from .kept_proxy import has_services, nodes_with_stand_in, stand_in_options

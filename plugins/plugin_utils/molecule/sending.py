@@ -13,7 +13,7 @@ from itertools import product
 from ...module_utils.messages import first_names
 from .checks import Check
 from .containers import CLIENT_TABLE, LED_TABLE, Containers
-from .egress import KEPT_SOURCE
+from .entries.egress import KEPT_SOURCE
 from .export import family
 from .network import GATEWAY, NODE_END, port_of
 from .plan import Plan

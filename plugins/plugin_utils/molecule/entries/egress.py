@@ -17,15 +17,15 @@ from typing import NamedTuple
 
 from ansible.module_utils.common.validation import check_type_list
 
-from ...module_utils.expectations.layout import valid_networks
-from ...module_utils.messages import first_names
-from ...module_utils.trace.model.ranges import subtract, union
-from ...module_utils.trace.model.values import network_ranges
-from .checks import Checks
-from .export import Export, Item, family, plain
-from .network import PORT, Network, is_in, pod_cidrs
-from .nodes import Node
-from .variables import EGRESS, UNDEFINED
+from ....module_utils.expectations.layout import valid_networks
+from ....module_utils.messages import first_names
+from ....module_utils.trace.model.ranges import subtract, union
+from ....module_utils.trace.model.values import network_ranges
+from ..checks import Checks
+from ..export import Export, Item, family, plain
+from ..network import PORT, Network, is_in, pod_cidrs
+from ..nodes import Node
+from ..variables import EGRESS, UNDEFINED
 
 #: The kinds of the checks.
 SOURCE, KEPT_SOURCE = "source address", "kept source address"

@@ -19,17 +19,17 @@ from typing import Any, NamedTuple
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ...module_utils.messages import join_first, short_repr
-from ...module_utils.netfilter.model import FAMILIES
-from ..common.node.exported_pods import pool_networks_in
-from .checks import Checks
+from ....module_utils.messages import join_first, short_repr
+from ....module_utils.netfilter.model import FAMILIES
+from ...common.node.exported_pods import pool_networks_in
+from ..checks import Checks
+from ..export import Export, Item, family, plain, value
+from ..network import CLIENT, GATEWAY, PORT, Network, is_in
+from ..nodes import Node
+from ..settings import ScenarioError
+from ..variables import EGRESS
 from .egress import EgressChecks
-from .export import Export, Item, family, plain, value
-from .network import CLIENT, GATEWAY, PORT, Network, is_in
-from .nodes import Node
 from .open_ports import tested_ports
-from .settings import ScenarioError
-from .variables import EGRESS
 
 _MAPPINGS = "calico_nat_floating_ip_mappings"
 _SHOWN = 4

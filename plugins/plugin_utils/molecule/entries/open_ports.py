@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from ansible.module_utils.common.validation import check_type_list
 
-from .network import PORT
+from ..network import PORT
 
 PROTOCOLS = ("tcp", "udp")
 
