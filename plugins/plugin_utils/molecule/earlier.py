@@ -16,11 +16,12 @@ from ...module_utils.trace.compare.effects import LOSSES
 from ..change.judge.gate import BY_CAUSE
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
+from ..common.variables.settings import EGRESS
 from .entries.calico import CalicoChecks
 from .export import Export, Item, value
 from .kept_proxy import stand_in_options
 from .nodes import Node
-from .variables import EGRESS, TRAITS
+from .variables import TRAITS
 
 #: The change of a host that the base does not have.
 NEW_HOST = "new"

@@ -24,9 +24,10 @@ from ..common.cluster.host_nodes import NodeIndex
 from ..common.selection.destinations import Destination
 from ..common.selection.same_machines import machines_in, same_machine_warnings
 from ..common.variables.expect_variables import read_expectations
+from ..common.variables.settings import EGRESS
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
-from .variables import DESTINATION, EGRESS, TRAITS
+from .variables import DESTINATION, TRAITS
 
 
 @dataclass

@@ -25,7 +25,6 @@ from .settings import ScenarioError, Settings
 _ROLES = COLLECTION / "roles"
 #: Variables that find the Node of a host, order the hosts, or serve the review. They decide no rules.
 DESCRIBING = ("group_names", "ansible_host", "kube_override_hostname", "nodenet_refuse")
-EGRESS = "node_egress"
 #: The key for the templates that have no value yet, for example because they use facts.
 UNDEFINED = "undefined variables"
 #: The key for all else that the user's own playbook can tell hosts apart by.

@@ -22,12 +22,12 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ....module_utils.messages import join_first, short_repr
 from ....module_utils.netfilter.model import FAMILIES
 from ...common.node.exported_pods import pool_networks_in
+from ...common.variables.settings import EGRESS
 from ..checks import Checks
 from ..export import Export, Item, family, plain, value
 from ..network import CLIENT, GATEWAY, PORT, Network, is_in
 from ..nodes import Node
 from ..settings import ScenarioError
-from ..variables import EGRESS
 from .egress import EgressChecks
 from .open_ports import tested_ports
 

@@ -21,11 +21,12 @@ from ....module_utils.expectations.layout import valid_networks
 from ....module_utils.messages import first_names
 from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
+from ...common.variables.settings import EGRESS
 from ..checks import Checks
 from ..export import Export, Item, family, plain
 from ..network import PORT, Network, is_in, pod_cidrs
 from ..nodes import Node
-from ..variables import EGRESS, UNDEFINED
+from ..variables import UNDEFINED
 
 #: The kinds of the checks.
 SOURCE, KEPT_SOURCE = "source address", "kept source address"
