@@ -111,7 +111,7 @@ class ConnectionFinder:
         clients = {client: sources for client, sources in self._clients(expectation.source).items() if sources}
         if not clients:
             return []
-        if PODS in clients and needs_running_pods(expectation):
+        if PODS in clients and expectation.needs_running_pods:
             clients[PODS] = self._running(clients[PODS])
         receivers = self.addresses_of(expectation.reaches) if expectation.reaches else ()
         is_bound = bool(as_network(expectation.source))
@@ -339,12 +339,6 @@ class ConnectionFinder:
         if expectation.via and self._layout.nodes.keys() >= {*other_hosts}:
             nodes &= {*other_hosts, *expectation.via}
         return sorted(nodes)
-
-
-def needs_running_pods(expectation: Expectation) -> bool:
-    """Return whether an entry says nothing about a pod that has ended. The rule for its source goes with it."""
-    is_named = "/" in expectation.source and not as_network(expectation.source)
-    return expectation.is_of_namespace or (is_named and bool(expectation.seen_as))
 
 
 def _with_port(frontends: Sequence[ServiceFrontend], target: ExpectedTarget) -> list[ServiceFrontend]:

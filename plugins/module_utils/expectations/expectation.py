@@ -115,6 +115,12 @@ class Expectation(NamedTuple):
         return self.source.endswith(ALL_PODS)
 
     @property
+    def needs_running_pods(self) -> bool:
+        """Whether it says nothing about a client that has ended. The rule for the source of a pod goes with it."""
+        is_named = "/" in self.source and not as_network(self.source)
+        return self.is_of_namespace or (is_named and bool(self.seen_as))
+
+    @property
     def only_family(self) -> str:
         """The family of all its connections; empty for any. An address in ``seen_as`` says nothing about the other."""
         return self.family or _family_in(self.seen_as)

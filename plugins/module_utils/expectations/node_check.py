@@ -80,7 +80,7 @@ class NodeCheck:
         self._node = request.node_among(self._layout.nodes, whole.node.hostname())
         self._view = with_node_ports(viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request),
                                      [side for change in whole.changes for side in (change.before, change.after)])
-        self._view = with_ended_pods(self._view, whole.node, self._layout, request)
+        self._view = with_ended_pods(self._view, whole.node, request)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if (before := self._old_objects(objects)) is not None:
             old = ClusterLayout(before, request.pods)

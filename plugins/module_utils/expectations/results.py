@@ -59,6 +59,8 @@ class ExpectationRequest(NamedTuple):
     clients: Sequence[str] | None = None
     #: The pods that the objects have on the node, and that are known to be gone. No link is assumed to come for them.
     ended_pods: Sequence[str] = ()
+    #: The fields of a ``SelectedPod`` for the clients of entries that need running pods.
+    named_clients: Sequence[Sequence[Any]] = ()
 
     @property
     def all_entries(self) -> list[RequestedEntry]:

@@ -6,8 +6,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from ipaddress import ip_interface
 
+from ..cluster.inside import ClusterAddresses
+from ..egress.pods import LOCAL_PODS, PodResolver, read_bindings
+from ..egress.selection import SelectedPod
+from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import OVERLAYS
 from ..netfilter.model import FAMILIES
 from ..node_state.local_pods import absent_pods
@@ -20,7 +25,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import intersect, only
 from ..trace.model.routing import UNICAST, Routing
 from ..trace.model.values import INTERNET, network_ranges
-from .connections import Viewpoint, needs_running_pods
+from .connections import Viewpoint
 from .expectation import as_address
 from .layout import ClusterLayout, of_family
 from .results import ExpectationRequest
@@ -50,12 +55,16 @@ def viewpoint_of(network: Network, layout: ClusterLayout, node: str, request: Ex
     return Viewpoint(node, list(dict.fromkeys(addresses)), pods, outside, request.named_pods, request.has_all_pods)
 
 
-def with_ended_pods(view: Viewpoint, node: NodeState, layout: ClusterLayout, request: ExpectationRequest) -> Viewpoint:
-    """Add the clients of entries that the node no longer has."""
-    named = {address for entry in request.entries if needs_running_pods(entry.expectation)
-             for address in request.named_pods.get(entry.expectation.source, ())}
-    own = sorted(address for address in named if layout.node_by_pod.get(address) == view.node)
-    return view._replace(ended_pods={*absent_pods(node, own, needs_all=True)}) if own else view
+def with_ended_pods(view: Viewpoint, node: NodeState, request: ExpectationRequest) -> Viewpoint:
+    """Add the addresses of clients that the node no longer has there. ``egress_nat`` decides that in the same way."""
+    own = [pod for pod in map(SelectedPod._make, request.named_clients) if pod.node == view.node]
+    addresses = sorted({address for pod in own for address in pod.addresses})
+    ended = {*absent_pods(node, addresses, needs_all=True)} if own else set()
+    if own and node.is_live:
+        with suppress(NetfilterError):
+            resolver = PodResolver(node.read(LOCAL_PODS), ClusterAddresses(), read_bindings(), may_bind=True)
+            ended.update({*addresses}.difference(*map(resolver.addresses_of, own)))
+    return view._replace(ended_pods=ended)
 
 
 def _own_networks(network: Network, family: str, outer: Sequence[str]) -> Iterator[str]:

@@ -92,7 +92,8 @@ LATER_CHANGES = Format("later changes")
 RUN_WRITES = Format("writes of runs")
 #: And for this one.
 #: Version 2 adds ``is_built_in``, ``is_hopeless``, ``is_optional`` and ``hopeless``, each with a default.
-OWN_TRIALS = Format("trials of a guard", [dict])
+#: Version 3 adds ``seen_as``, ``gets_source``, ``other_source`` and ``client_nodes``, each with a default.
+OWN_TRIALS = Format("trials of a guard", [dict, dict])
 #: And for this one.
 LEFT_RULES = Format("left rules")
 #: And for this one.
@@ -136,7 +137,9 @@ PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 #: Version 5 adds topics, such as the age of kube-proxy's rules.
-AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict, dict], key="verify_format")
+#: Version 6 adds ``seen_as`` and the sources of connections to the expectations, each with a default.
+AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict, dict, dict],
+                      key="verify_format")
 COMMAND_LOG = Format("log of commands")
 #: These three are only read. The log takes their content, and replaces them.
 LAST_RUN = Format("last run")

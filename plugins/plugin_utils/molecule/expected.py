@@ -22,6 +22,7 @@ from ...module_utils.expectations.results import RequestedEntry
 from ...module_utils.netfilter.model import FAMILIES
 from ...module_utils.trace.model.ranges import intersect, subtract, union
 from ...module_utils.trace.model.values import INTERNET, network_ranges
+from ..common.node.exported_pods import by_namespace, named_clients
 from ..common.variables.expect_variables import requested_entry
 from .checks import EXPECTATION, Checks
 from .entries.calico import CalicoChecks
@@ -61,9 +62,9 @@ class NodeExpectations:
         self._sampled: set[Expectation] = set()
         layout, named = export.layout, export.placed_pods
         pods = layout.possible_pods_on(node.name)
+        by_name = {**named.by_name, **by_namespace(named_clients(node.expectations, export.pods))}
         finder = ConnectionFinder(layout, Viewpoint(node.name, node.addresses, pods, list(INTERNET.values()),
-                                                    {**named.by_name, **named.by_namespace}, named.are_all,
-                                                    node.node_port_addresses))
+                                                    by_name, named.are_all, node.node_port_addresses))
         for entry in node.expectations:
             requested = requested_entry(entry, [node.host, node.name], groups)
             if unknown := [name for name in requested.unknown_names if name not in layout.nodes]:

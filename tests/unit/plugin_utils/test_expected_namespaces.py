@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.connect
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.layout import ClusterLayout
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.exported_pods import named_clients
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
@@ -27,10 +28,12 @@ ITEMS = [*kept.ITEMS, OF_HOST, ENDED, running_pod("billing/a", "node1", "10.244.
 
 
 def sources(node, items=ITEMS, ended=(), **keys):
-    entry, exported = read_expectation("entry", {**ENTRY, **keys}), Export(items).placed_pods
-    pods, named = exported.needed_by([entry], [node])
-    view = Viewpoint(node, [], [], ["11.22.33.44", "2001:db8::44"], named, exported.are_all, ended_pods=ended)
-    return [connection.source for connection in ConnectionFinder(ClusterLayout(items, pods), view).connections(entry)]
+    entry, export = read_expectation("entry", {**ENTRY, **keys}), Export(items)
+    fields = export.placed_pods.needed_by([entry], [node], named_clients([entry], export.pods))
+    view = Viewpoint(node, [], [], ["11.22.33.44", "2001:db8::44"], fields["named_pods"], fields["has_all_pods"],
+                     ended_pods=ended)
+    finder = ConnectionFinder(ClusterLayout(items, fields["pods"]), view)
+    return [connection.source for connection in finder.connections(entry)]
 
 
 def test_each_node_has_its_running_pods_with_their_own_network():

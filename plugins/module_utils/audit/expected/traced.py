@@ -26,7 +26,7 @@ from ...netfilter.errors import NetfilterError
 from ...node_state.local_pods import absent_pods
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
-from ...reconcile.owner import running_owners
+from ...reconcile.owner import processes_of
 from ...reconcile.whole_run import JointChange
 from ...trace.compare.frontends import has_proxy_rules
 from ..audit import ModuleAudit, Read
@@ -106,7 +106,7 @@ def _trace(audits: Sequence[ModuleAudit], order: ExpectationOrder, objects: Node
     whole = JointChange(node, (PROXY_TABLE, CALICO_TABLE))
     # No review writes the rules that kube-proxy or Felix manages.
     plans = {audited.module: audited.result.plans for audited in audits
-             if audited.result.plans and not running_owners(node, audited.module == KUBE_NAT_CHAINS.name)}
+             if audited.result.plans and not processes_of(audited.module, node)()}
     for plan in chain.from_iterable(plans.values()):
         whole.follow(plan)
     request, layout = objects.with_pods(node), objects.layout

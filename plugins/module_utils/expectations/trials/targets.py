@@ -43,7 +43,7 @@ class TargetFinder:
         # Without readable rules, the first address is tried. The result says so if it does not work before the write.
         with suppress(NetfilterError):
             self._view = with_node_ports(self._view, [read_all_rules(node, family)[0] for family in families])
-        self._view = with_ended_pods(self._view, node, self._layout, request)
+        self._view = with_ended_pods(self._view, node, request)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if objects.before is not None:
             self._old = ConnectionFinder(ClusterLayout(objects.before, request.pods), self._view)

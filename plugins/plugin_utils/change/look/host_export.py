@@ -20,7 +20,7 @@ from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.reconcile.outlook_fields import FoundUse
 from ....module_utils.system.localnet import BEFORE_RULES
 from ...common.cluster.saved_pods import noted_pod_directory
-from ...common.node.exported_pods import ExportedPods, pool_networks_in
+from ...common.node.exported_pods import ExportedPods, named_clients, pool_networks_in
 from ...common.node.mapped_pods import MappedPods
 from .host_settings import HostSettings
 
@@ -61,10 +61,10 @@ class HostExport:
         module = module_with_objects(sent)
         settings, expectations = self._settings, self._settings.expectations
         names = settings.node_names(module)
-        pods, named_pods = self._pods.needed_by(expectations.entries, names)
+        clients = named_clients(expectations.entries, self._file.path if self._file else "")
         request = ExpectationRequest(
-            expectations.own, names, pods, named_pods, has_all_pods=self._pods.are_all, sysctls=self.sysctls(),
-            has_all_modules=settings.has_all_modules,
+            expectations.own, names, **self._pods.needed_by(expectations.entries, names, clients),
+            sysctls=self.sysctls(), has_all_modules=settings.has_all_modules,
             is_retired=all(options.get("state") == "absent" for options in sent.values()),
             of_other_hosts=expectations.of_others,
             without_pods=self.mapped_pods(sent).without_pods(self._pods.destinations_of(expectations.entries)))

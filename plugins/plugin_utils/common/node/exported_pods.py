@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import ansible.constants as C
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
+from ....module_utils.egress.selection import SelectedPod, selected_pods
 from ....module_utils.expectations.expectation import ALL_PODS, Expectation, as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
 from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
@@ -34,8 +35,6 @@ class ExportedPods(NamedTuple):
     pools: Sequence[str] = ()
     #: The podCIDRs of all Nodes.
     networks: Sequence[str] = ()
-    #: By NAMESPACE/*: the addresses of the running pods with their own network, if its Pods were read.
-    by_namespace: Mapping[str, Sequence[str]] = {}
 
     @classmethod
     def of(cls, layout: ClusterLayout, pods: PodDirectory, endpoint_names: Mapping[str, str]) -> ExportedPods:
@@ -47,7 +46,7 @@ class ExportedPods(NamedTuple):
         return cls({node: layout.pods_on(node) for node in layout.nodes}, layout.node_by_pod,
                    {**by_name, **pods.addresses_by_name()}, pods.has_all, layout.pools,
                    [cidr for node in layout.nodes.values()
-                    for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))], _by_namespace(pods))
+                    for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))])
 
     @classmethod
     def in_file(cls, file: ReducedFile) -> ExportedPods:
@@ -59,27 +58,29 @@ class ExportedPods(NamedTuple):
 
         return once_per_run(C.DEFAULT_LOCAL_TMP, "pods", [file.path], read)
 
-    def needed_by(self, expectations: Iterable[Expectation],
-                  nodes: Sequence[str]) -> tuple[dict[str, str], dict[str, Sequence[str]]]:
-        """Return the fields ``pods`` and ``named_pods`` of a request. ``nodes``: what its host may be called."""
+    def needed_by(self, expectations: Iterable[Expectation], nodes: Sequence[str],
+                  clients: Mapping[str, Sequence[SelectedPod]]) -> dict[str, Any]:
+        """Return the fields of a request that describe pods.
+
+        ``nodes``: what its host may be called. ``clients``: the result of :func:`named_clients`.
+        """
         words = {word for entry in expectations
                  for word in (entry.source, entry.reaches, entry.target.name, entry.target.address)}
+        clients = {source: self._sample(pods, nodes) for source, pods in clients.items()}
         named = {name: self.by_name[name] for name in words if name in self.by_name}
-        named.update({name: self._sample(self.by_namespace[name], nodes) for name in words & self.by_namespace.keys()})
+        named.update(by_namespace(clients))
         # One pod of each other node shows whether the cluster uses podCIDRs.
         addresses = words.union(*named.values(), *(own if node in nodes else own[:1]
                                                    for node, own in self.by_node.items()))
-        return {address: self.node_by_address[address] for address in addresses & self.node_by_address.keys()}, named
+        return {"pods": {address: self.node_by_address[address] for address in addresses & self.node_by_address.keys()},
+                "named_pods": named, "has_all_pods": self.are_all,
+                "named_clients": [list(pod) for pods in clients.values() for pod in pods]}
 
-    def _sample(self, addresses: Sequence[str], nodes: Sequence[str]) -> Sequence[str]:
-        """Return those of a host's own Node, and one of each family for each other Node."""
+    def _sample(self, pods: Sequence[SelectedPod], nodes: Sequence[str]) -> Sequence[SelectedPod]:
+        """Return those of a host's own Node, and one of each other Node."""
         if self.by_node.keys().isdisjoint(nodes):
-            return addresses
-        chosen: dict[object, str] = {}
-        for address in addresses:
-            node = self.node_by_address.get(address)
-            chosen.setdefault(address if node in nodes else (node, ":" in address), address)
-        return list(chosen.values())
+            return pods
+        return list({pod.name if pod.node in nodes else pod.node: pod for pod in pods}.values())
 
     def destinations_of(self, expectations: Iterable[Expectation]) -> list[str]:
         """Return the addresses in the networks of pods that entries must reach."""
@@ -103,14 +104,21 @@ class ExportedPods(NamedTuple):
                        f"Clients outside get replies only if their packets arrive at {other}, so set it there")
 
 
-def _by_namespace(pods: PodDirectory) -> dict[str, list[str]]:
-    by_namespace: dict[str, list[str]] = {namespace + ALL_PODS: [] for namespace in pods.namespaces}
-    for name in pods.pods:
-        namespace, pod = name.partition("/")[0], pods.find(name)
-        # Only an endpoint that lags behind shows a pod that is not complete.
-        if pods.has_all_in(namespace) and pod.is_complete:
-            by_namespace.setdefault(namespace + ALL_PODS, []).extend(pod.addresses.values())
-    return by_namespace
+def named_clients(expectations: Iterable[Expectation], pods: PodDirectory | str) -> dict[str, list[SelectedPod]]:
+    """Return the pods of each key ``from`` that needs running ones, unless the export lacks their Pods.
+
+    ``pods``: those of the export, or the path of its cluster file. Raises ``ClusterFileError``.
+    """
+    sources = sorted({entry.source for entry in expectations if entry.needs_running_pods})
+    if not (sources and pods):
+        return {}
+    return selected_pods(saved_pod_directory(pods) if isinstance(pods, str) else pods, sources)
+
+
+def by_namespace(clients: Mapping[str, Sequence[SelectedPod]]) -> dict[str, list[str]]:
+    """Return the addresses of each NAMESPACE/* in a result of :func:`named_clients`."""
+    return {source: [address for pod in pods for address in pod.addresses] for source, pods in clients.items()
+            if source.endswith(ALL_PODS)}
 
 
 def pool_networks_in(option: Any) -> list[str]:

@@ -21,7 +21,7 @@ from ....module_utils.sender.pods import Source
 from ...common.cluster.reduce import ReducedFile
 from ...common.expected.host_entries import host_entries
 from ...common.files import once_per_run
-from ...common.node.exported_pods import ExportedPods
+from ...common.node.exported_pods import ExportedPods, named_clients
 from ...common.node.mapped_pods import MappedPods
 from ...common.variables.settings import Variables
 
@@ -41,7 +41,8 @@ def expectation_order(action: Any, variables: Variables, modules: Mapping[str, M
     entries = [*(entry.expectation for entry in own), *of_others]
     exported = ExportedPods.in_file(export) if export else ExportedPods()
     mapped = MappedPods(modules.get("floating_ip", {}), export.path if export else "")
-    request = ExpectationRequest(own, names, *exported.needed_by(entries, names), has_all_pods=exported.are_all,
+    clients = named_clients(entries, export.path if export else "")
+    request = ExpectationRequest(own, names, **exported.needed_by(entries, names, clients),
                                  has_all_modules=False, of_other_hosts=of_others,
                                  without_pods=mapped.without_pods(exported.destinations_of(entries)))
     return ExpectationOrder(as_json(request), not variables.get("nodenet_select"))

@@ -212,3 +212,13 @@ def test_a_new_node_is_judged_with_its_next_pods_and_sysctls_and_the_export_warn
             "it applies to none of the hosts that were read")
         [harm] = [harm for harm in site.fleet.read(site.plan)["verdict"]["harms"] if harm["ruling"] == "refused"]
         assert "IPv6 outside 443/tcp: not masqueraded: fd00:245:5:" in json.dumps(harm)
+
+
+def test_a_closed_port_of_a_floating_ip_is_blocked_on_its_node(reviews):
+    closed = {"name": "closed", "from": "outside", "to": "203.0.113.70:22", "works": False}
+    expect = [LIST[4], closed, {**closed, "name": "of-pods", "from": "pods"},
+              {"name": "submission", "from": "outside", "to": "203.0.113.70:587"}]
+    mail = {**MAIL, "ports": [25, 587]}
+    assert reviews.review(expect, node1={"mappings": [mail]}, node2={}) == {}, reviews.text
+    assert reviews.review(expect, node1={"mappings": [{**mail, "ports": [25]}]}, node2={}) == {"submission": "broken"}
+    assert "the key ports of the floating IP lacks this port" in reviews.text

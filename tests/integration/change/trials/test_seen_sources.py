@@ -24,13 +24,15 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.
     summarise_trials,
     why_not_confirmed,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.exported_pods import named_clients
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
 from support.networks.path_network import FAR, INTERNAL, POD
-from support.networks.tried_site import NODE_PORT, TriedSite, pods, target
+from support.networks.tried_site import NODE_PORT, TriedSite, pods, routed_pod, target
 from support.samples.builders import running_pod
 
 #: Further addresses of node1.
 OWN, OTHER = ({version: INTERNAL[version].format(number) for version in (4, 6)} for number in (8, 9))
+SECOND = "10.244.1.60"
 
 
 class SiteWithPods(TriedSite):
@@ -72,9 +74,9 @@ def run_phase(site, order, phase, **arguments):
 
 def before(site, entry, **order):
     """``order``: the fields that list the entry."""
-    expectation, exported = read_expectation("entry", entry), Export(site.objects()).placed_pods
-    names = ["node1"]
-    request = ExpectationRequest([RequestedEntry(expectation)], names, *exported.needed_by([expectation], names))
+    expectation, export = read_expectation("entry", entry), Export(site.objects())
+    fields = export.placed_pods.needed_by([expectation], ["node1"], named_clients([expectation], export.pods))
+    request = ExpectationRequest([RequestedEntry(expectation)], ["node1"], **fields)
     path = site.fleet.write("next.json", {"kind": "List", "items": site.objects()})
     options = {"cluster": str(path), "remote_src": True, "state_dir": str(site.fleet.state_dir("node1"))}
     return run_phase(site, TrialSet(60, **{name: [expectation.text] for name in order}), "before",
@@ -126,3 +128,49 @@ def test_no_source_is_judged_that_the_node_does_not_decide(site):
     problem, summary = after(site, before(site, {"from": "shop/*", "to": "shop/web", "frontend": "cluster_ip",
                                                  "seen_as": "keep"}, with_new_source=True))
     assert not problem and "1 works" in summary
+
+
+def set_egress(site, *entries, seen_as=OWN[4]):
+    """Give node1 entries, each as its source and its address."""
+    site.set([{"from": "shop/*", "to": target(FAR[4], 5432), "seen_as": seen_as, "via": "node1", "name": "own"}],
+             node_egress=[{"from": source, "to": [FAR[4]], "address": address} for source, address in entries])
+
+
+@pytest.mark.play
+@pytest.mark.ci
+def test_the_trial_of_an_egress_entry_starts_in_its_pod_and_overrules_the_trace(site):
+    with routed_pod(site.hosts["node1"], SECOND):
+        site.pods = [*site.pods, running_pod("shop/second", "node1", SECOND)]
+        # The second pod would be the first choice, and keeps its source. No trace can evaluate the rule for the other.
+        site.hosts["node1"].exec("nft", "-f", "-", text=f"""table ip other {{ chain out {{
+            type nat hook postrouting priority 50; ip saddr {SECOND} ip daddr {FAR[4]} snat to {OWN[4]}
+            ip daddr {FAR[4]} meta length < 1000 snat to {OTHER[4]}
+            }}
+            }}""")
+        set_egress(site, ("shop/*", OWN[4]))
+        site.run("role", "--limit=node1").failed("rolled back node1", "shop/pod1 on node1",
+                                                 f"was seen with {OTHER[4]} instead of {OWN[4]} after the write")
+    assert "nodenet" not in site.hosts["node1"].exec("nft", "list", "tables")
+
+
+@pytest.mark.play
+def test_the_review_and_the_audit_compare_the_source(site):
+    with routed_pod(site.hosts["node1"], SECOND):
+        site.pods = [*site.pods, running_pod("shop/second", "node1", SECOND)]
+        set_egress(site, ("shop/*", OWN[4]))
+        assert "1 expectation: 1 works" in site.run("role", "--limit=node1").ok().flat
+        set_egress(site, ("shop/second", "keep"), ("shop/*", OWN[4]))
+        site.run("role", "--check", "--limit=node1").failed(
+            "BREAK", f"from {SECOND}: the server sees the client's address: not masqueraded: the egress entry for "
+            "shop/second keeps")
+        set_egress(site, ("shop/*", OTHER[4]), seen_as="keep")
+        site.run("role", "--check", "--limit=node1").failed(
+            "BREAK", f"the server sees {OTHER[4]}: masqueraded by the egress entry for shop/")
+    # The export still has the pod that has ended.
+    set_egress(site, ("shop/*", OWN[4]))
+    assert "1 expectation: 1 works" in site.run("role", "--limit=node1").ok().flat
+    site.run("verify", "--limit=node1", nodenet_connect=True).ok()
+    translate(site, OTHER[4])
+    site.run("verify", "--limit=node1", nodenet_connect=True).failed("Broken: node1")
+    texts = str(site.fleet.read("reports/verify.json")["findings"])
+    assert f"the server sees {OTHER[4]}" in texts and f"was seen with {OTHER[4]} instead of {OWN[4]}" in texts
