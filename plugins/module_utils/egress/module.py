@@ -32,6 +32,15 @@ from .pods import LOCAL_PODS, RECORD, PodResolver, new_record, read_bindings
 from .selection import SelectedPod, pod_selectors, pods_on_node, selected_pods
 
 
+class MissingAddressError(ValueError):
+    """The node has pods of an entry, and lacks its address."""
+
+    def __init__(self, entry: EgressEntry) -> None:
+        super().__init__(f"{entry.place}: address: {entry.address!r} is not an address of this node, which has pods of "
+                         f"{entry.source}. Give the node that address, or each host its own")
+        self.source, self.address = entry.source, entry.address
+
+
 class _NodeEntries:
     """The entries on one node. Raises ``ValueError`` and ``NetfilterError``."""
 
@@ -41,8 +50,8 @@ class _NodeEntries:
         self._entries = read_entries(options.entries or (), self.warnings)
         objects = cluster_objects(options, objects, self.warnings) or ()
         self._inside = ClusterAddresses.of(objects, options.pod_networks)
-        self._selected = pods_on_node(self._entries, _selected(options, objects), node_name_of(options.node_name),
-                                      options.cluster)
+        self._selected = pods_on_node(self._entries, pods_of_selectors(options, objects),
+                                      node_name_of(options.node_name), options.cluster)
         self._pods = {pod.key: pod for pods in self._selected.values() for pod in pods}
         self._bindings = read_bindings() if self._node.is_live else {}
         self._sources = self._resolve()
@@ -64,7 +73,7 @@ class _NodeEntries:
         return new_record(self._sources, self._pods.values(), self._bindings, self._inside, addresses)
 
     def _resolve(self) -> dict[str, Sequence[str]]:
-        if not (self._pods and self._node.is_live):
+        if not (self._pods and self._node.is_live) or self._context.has_checked_pods:
             return {key: pod.addresses for key, pod in self._pods.items()}
         resolver = PodResolver(self._node.read(LOCAL_PODS), self._inside, self._bindings,
                                self._context.has_current_objects)
@@ -83,8 +92,7 @@ class _NodeEntries:
         if address != KEEP and not self._has(address):
             if not self._has_pods(entry):
                 return
-            self._refuse(f"{entry.place}: address: {address!r} is not an address of this node, which has pods of "
-                         f"{entry.source}. Give the node that address, or each host its own")
+            self._refuse(MissingAddressError(entry))
             address = ""
         if entry.destinations is None:
             self._check_networks(entry, family, sources)
@@ -99,16 +107,16 @@ class _NodeEntries:
         return not self._node.has(ADDRESSES) or address in self._node.addresses()
 
     def _has_pods(self, entry: EgressEntry) -> bool:
-        if entry.network is None or not self._node.is_live:
+        if entry.network is None or not self._node.has(LOCAL_PODS):
             return True
         addresses = [*self._node.addresses(), *(text for pod in self._node.read(LOCAL_PODS) for text in pod.addresses)]
         return any(entry.network.contains(parse_address(text)) for text in addresses)
 
-    def _refuse(self, problem: str) -> None:
+    def _refuse(self, problem: ValueError) -> None:
         """The node agent must still write the other entries."""
         if self._context.warn_instead_of_refusing() is None:
-            raise ValueError(problem)
-        self.warnings.append(problem)
+            raise problem
+        self.warnings.append(str(problem))
 
     def _check_networks(self, entry: EgressEntry, family: str, sources: Sequence[str]) -> None:
         inside = self._inside.in_family(family)
@@ -116,10 +124,11 @@ class _NodeEntries:
             raise unknown_pods_error(entry.place, family)
         # One pod shows whether the networks are those that the CNI uses.
         if entry.network is None and not inside.has_pod(sources[0]):
-            self._refuse(str(unknown_pods_error(entry.place, family, sources[0])))
+            self._refuse(unknown_pods_error(entry.place, family, sources[0]))
 
 
-def _selected(options: EgressOptions, objects: Sequence[Any]) -> Mapping[str, Sequence[Any]]:
+def pods_of_selectors(options: EgressOptions, objects: Sequence[Any]) -> Mapping[str, Sequence[Any]]:
+    """Return the result of ``selected_pods``, from the follower, the controller or the objects."""
     selectors, followed = pod_selectors(options.entries), followed_pods(objects)
     if not selectors:
         return {}

@@ -114,7 +114,7 @@ def _keeping_entry(exchange: Exchange) -> str:
 
 
 def _is_own(step: Step, chain: str) -> bool:
-    return step.chain == chain and step.table.rpartition(" ")[2] == own_table.TABLE
+    return step.chain == chain and own_table.is_own_table(step.table)
 
 
 def _is_of_proxy(step: Step) -> bool:

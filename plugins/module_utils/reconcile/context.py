@@ -77,6 +77,8 @@ class RunContext:
         self.companion: Dataplane | None = None
         #: False if the node agent has the objects of an earlier time. The follower sets it for those that it watches.
         self.has_current_objects = applied_backends is None
+        #: True if an audit has already compared the option ``named_pods`` with the pods of the node.
+        self.has_checked_pods = False
         #: The networks that have pods according to the input. A module's ``build`` can set them.
         self.pod_networks: Sequence[str] = ()
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.

@@ -26,6 +26,11 @@ FIP_ANNOUNCED, FIP_NODES = "fip-announced", "fip-nodes"
 EGRESS, EGRESS_NODES = "egress", "egress-nodes"
 
 
+def is_own_table(name: str) -> bool:
+    """Return whether a table of a trace is this one. Its name there can begin with the family."""
+    return name.rpartition(" ")[2] == TABLE
+
+
 def part_of(table: NftTable | None, module: str) -> NftTable | None:
     """Return the chains and sets of a module; None if it has none."""
     whole, prefix = table or EMPTY_TABLE, PREFIXES[module]
