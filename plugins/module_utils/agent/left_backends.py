@@ -1,9 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Names the rules that a removal leaves to kube-proxy or Felix, although that program may write in another place.
+"""What a removal does beside a running kube-proxy or Felix.
 
-A process does not show its backend. If the guess were wrong, deleting these rules would be an outage.
+It removes the module's part in the collection's own table, which no program takes over. Rules in another backend are
+only named, because a process does not show its backend. If the guess were wrong, deleting them would be an outage.
 """
 
 from __future__ import annotations
@@ -11,13 +12,25 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
+from ..felix.floating_ips.companion import companion_of
 from ..felix.names import TABLE as CALICO_TABLE
+from ..felix.options import FloatingIPOptions
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext
+from ..reconcile.dataplane import Dataplane
 from ..reconcile.owner import SERVICE_MODULE
+from ..reconcile.states import ModuleOptions
 from .commit_confirm.rules_before import has_rules_of
 from .last_applied import Configuration
+
+
+def own_rules_to_remove(params: ModuleOptions, context: RunContext) -> Dataplane | None:
+    """Return the dataplane with the rules and announcements that Felix does not know; None if the node has none."""
+    if not isinstance(params, FloatingIPOptions):
+        return None
+    companion = companion_of([], params, ())
+    return companion if companion.removal(context) else None
 
 
 def other_place_warnings(stored: Configuration, context: RunContext, program: str) -> list[str]:

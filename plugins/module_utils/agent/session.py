@@ -15,6 +15,8 @@ from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import describe
+from ..netfilter.nftables.own_table import PREFIXES
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
@@ -176,18 +178,21 @@ class _Session:
         return owner_of(processes_of(self._module.name, self._context.node), self._options.takeover, self._state_dir)
 
     def _left_by_removal(self) -> RunResult | None:
-        """Return the result of a removal that only drops the last-applied configuration; None for any other run."""
-        if not (self._options.leave_to_owner and self._options.state == "absent"):
-            return None
-        owner = self._owner()
-        if not owner.is_program:
+        """Return the result of a removal that leaves the rules of a running program to it; None for any other run."""
+        if self._options.state != "absent" or not (owner := self._owner()).is_program:
             return None
         # This loads the code of all modules.
-        from .left_backends import other_place_warnings
+        from .left_backends import other_place_warnings, own_rules_to_remove
 
+        own_rules = own_rules_to_remove(self._params, self._context)
+        if not (own_rules or self._options.leave_to_owner):
+            return None
         self._context.warnings += [f"{describe(owner.programs)}, so its rules are left to it.",
                                    *other_place_warnings(self._stored, self._context, owner.programs[0].name)]
-        return RunResult(PlanSummary(), timings=self._context.timer.timings, left_to=owner.programs[0].name)
+        result = RunResult(PlanSummary(), timings=self._context.timer.timings)
+        if own_rules:
+            result = run(self._context, lambda: own_rules, self._before_plan, self._commit, self._check_plans)
+        return result._replace(left_to=owner.programs[0].name)
 
     def _cache(self) -> ResultCache | None:
         facts = self._module.facts if self._followed_objects is None else None
@@ -391,12 +396,16 @@ def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[Mod
     armed = guard.read_armed(state_dir)
     if armed is None:
         return
-    has_calico_table = module.absent_part and (found.table or CALICO_TABLE in context.node.table_names())
+    # A snapshot has each of these under its name.
+    tables = [OWN_TABLE] if module.name in PREFIXES and OWN_TABLE in context.node.table_names() else []
+    if module.absent_part and (found.table or CALICO_TABLE in context.node.table_names()):
+        tables.append(CALICO_TABLE)
+    snapshot = (state_dir.read_json(*guard.SNAPSHOT) or {}) if tables else {}
     if not reads_current_formats(armed.agent):
         problem = (f"the guard of run {armed.run_id} cannot roll back what this release writes, because an older "
                    "release armed it, or its agent is damaged")
-    elif has_calico_table and not (state_dir.read_json(*guard.SNAPSHOT) or {}).get("calico"):
-        problem = (f"the guard of run {armed.run_id} cannot roll back the tables {CALICO_TABLE}, because nft could "
+    elif unread := [table for table in tables if not snapshot.get(table)]:
+        problem = (f"the guard of run {armed.run_id} cannot roll back the tables {unread[0]}, because nft could "
                    "not read them")
     else:
         return

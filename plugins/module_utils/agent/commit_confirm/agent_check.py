@@ -136,7 +136,7 @@ def _marks_of_snapshot(snapshot: Snapshot) -> Iterator[str]:
         for tables in content.tables.values():
             yield from (f"the jump from {jump} in {family}" for jump in _jumps(tables))
         yield from (f"the ipset {name}" for name in content.sets)
-    for owner, texts in (("kube-proxy", snapshot.tables), ("Calico", snapshot.parts)):
+    for owner, texts in (("kube-proxy", snapshot.tables), ("Calico", snapshot.parts), ("nodenet", snapshot.own_tables)):
         yield from (f"the nftables table of {owner} in {family}" for family, text in texts.items() if text)
 
 

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.nftables.own_table import FLOATING_IP_MODULE
 from ...reconcile.context import RunContext
 from ...reconcile.owner import SERVICE_MODULE
 from ...reconcile.result import RunResult
@@ -171,5 +172,7 @@ def _run(configuration: Configuration, objects: Sequence[Any] | None, places: Pl
                       diff_limit=diff_limit, verify=True)
     context = RunContext(options, module.tables, applied_backends=configuration.backends())
     context.with_traffic = False
+    # Both nodes of a floating IP roll back at once, so neither gives way. Only the follower may bind pods.
+    context.has_current_objects = configuration.module == FLOATING_IP_MODULE
     keep_places(context.node, places)
     return run(context, partial(module.build, options, objects, context))

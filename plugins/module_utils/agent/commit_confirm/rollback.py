@@ -176,7 +176,7 @@ def _steps(snapshot: Snapshot, scope: RollbackScope, followed: Sequence[Followed
     """Return the steps that restore the rules of a run: from the snapshot, unless one of ``followed`` does it."""
     others, lost = ([module for module in names if module not in {step.label for step in followed}]
                     for names in (scope.changeable(scope.with_rules), maybe_lost))
-    return [*(plan_steps(snapshot, others, KernelState(lock_timeout), lost) if others or lost else ()), *followed]
+    return [*plan_steps(snapshot, others, KernelState(lock_timeout), lost, scope.left_modules()), *followed]
 
 
 def _changed_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Record]:

@@ -12,9 +12,11 @@ from ...kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP, MARK_MASQ, P
 from ...netfilter.errors import NetfilterError
 from ...netfilter.model import Tables
 from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.own_table import PREFIXES
 from ...reconcile.owner import SERVICE_MODULE
 from ...state_dir import StateDir
 from ..last_applied import MODULE_ORDER
+from .own_parts import parts_in
 from .owned import OwnedState
 from .parts import PART_OWNERS, parse_parts
 from .snapshot import Snapshot, read_snapshot
@@ -33,14 +35,15 @@ def read_rules_before(state_dir: StateDir, path: tuple[str, str]) -> list[str] |
 
 def modules_with_rules(snapshot: Snapshot) -> list[str] | None:
     """Return the modules with a rule in one of their chains; None if the snapshot lacks the tables of nftables."""
-    if not (snapshot.tables and snapshot.parts):
+    if not (snapshot.tables and snapshot.parts and snapshot.own_tables):
         return None
     try:
         parts = parse_parts(snapshot.parts)
+        with_own_part = [module for module in PREFIXES if any(parts_in(snapshot.own_tables, module).values())]
     except NetfilterError:
         return None
     return [module for module in MODULE_ORDER
-            if _is_in_iptables(snapshot, module) or _is_in_nftables(snapshot, parts, module)]
+            if module in with_own_part or _is_in_iptables(snapshot, module) or _is_in_nftables(snapshot, parts, module)]
 
 
 def has_rules_of(module: str, family: str, tables: Tables) -> bool:
@@ -57,5 +60,6 @@ def _is_in_iptables(snapshot: Snapshot, module: str) -> bool:
 def _is_in_nftables(snapshot: Snapshot, parts: Mapping[str, NftTable], module: str) -> bool:
     if module == SERVICE_MODULE:
         return any(snapshot.tables.values())
-    return any(table.chains[name].rules for family, table in parts.items()
-               for name in PART_OWNERS[module](family).owned_chains if name in table.chains)
+    return module in PART_OWNERS and any(
+        table.chains[name].rules for family, table in parts.items()
+        for name in PART_OWNERS[module](family).owned_chains if name in table.chains)

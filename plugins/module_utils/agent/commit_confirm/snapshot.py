@@ -20,6 +20,7 @@ from .. import last_applied
 from ..earlier_runs import read_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record
 from ..last_applied import Configuration
+from .own_parts import read_own_tables, read_pods
 from .owned import TABLES, OwnedState
 from .parts import read_parts
 from .tables import read_tables
@@ -49,6 +50,10 @@ class Snapshot(NamedTuple):
     options: Mapping[str, Record] = {}
     #: The options of rules that had no configuration, and that the run has handed over to the follower.
     taken_over: Mapping[str, Configuration] = {}
+    #: The text of the collection's own table by family, None if there was none. Empty if that is unknown.
+    own_tables: Mapping[str, str | None] = {}
+    #: Which pods had the sources of its egress entries.
+    pods: Mapping[str, Any] = {}
 
 
 def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
@@ -63,7 +68,8 @@ def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
                                           node.sets(sorted(owned.sets), needed=False))
     return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node),
                     read_parts(node), {module: read_record(module) for module in ENTRY_MODULES},
-                    {module: read_option_records(module) for module in last_applied.MODULE_ORDER})
+                    {module: read_option_records(module) for module in last_applied.MODULE_ORDER},
+                    own_tables=read_own_tables(node), pods=read_pods())
 
 
 def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
@@ -98,7 +104,8 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
                            for configurations in (snapshot.applied, snapshot.taken_over))
     state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables),
                           "calico": dict(snapshot.parts), "records": dict(snapshot.records),
-                          "options": dict(snapshot.options), "taken_over": taken_over}, *path)
+                          "options": dict(snapshot.options), "taken_over": taken_over,
+                          "nodenet": dict(snapshot.own_tables), "pods": dict(snapshot.pods)}, *path)
 
 
 def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
@@ -117,7 +124,8 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
                                 for module, content in found[key].items()} for key in ("applied", "taken_over"))
         return Snapshot(families, applied, dict(found["nftables"]), dict(found["calico"]),
                         {module: dict(record) for module, record in found["records"].items()},
-                        {module: dict(record) for module, record in found["options"].items()}, taken_over)
+                        {module: dict(record) for module, record in found["options"].items()}, taken_over,
+                        dict(found["nodenet"]), dict(found["pods"]))
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise StateError(f"{file} is damaged: {error!r}") from None
 

@@ -21,6 +21,7 @@ from ...netfilter.kernel.ipset import Ipset
 from ...netfilter.kernel.repetition import renew_limit
 from ...netfilter.model import IPV4, DesiredState, DesiredTable, Tables
 from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.own_table import EGRESS_MODULE, FIP_DNAT, FLOATING_IP_MODULE, rules_of
 from ...netfilter.plan.diff import rule_diffs, set_diffs
 from ...netfilter.plan.sets import SetChange, undo_sets
 from ...netfilter.plan.tables import FamilyPlan
@@ -30,6 +31,7 @@ from ...reconcile.flow_cleanup import finish_cleanup, merge_selectors, recorded_
 from ...reconcile.iptables.apply import changed_chains, undo_change, undo_filter_again
 from ...reconcile.iptables.change import FamilyState, PlannedChange
 from ...reconcile.iptables.write_back import WRITTEN_BACK, may_be_written_back, outlast_syncs
+from .own_parts import OwnPartStep, has_part, parts_in, plan_egress, plan_floating_ips
 from .owned import TABLES, OwnedState
 from .parts import PART_OWNERS, PartStep, floating_ip_rules, parse_parts, plan_parts
 from .snapshot import FamilySnapshot, Snapshot, find_all_tools, read_rules
@@ -83,17 +85,58 @@ class RollbackStep(NamedTuple):
 
 
 #: One step of a rollback.
-Step = Union[RollbackStep, TableStep, PartStep, "FollowedStep"]
+Step = Union[RollbackStep, TableStep, PartStep, OwnPartStep, "FollowedStep"]
 
 
 def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState,
-               maybe_lost: Collection[str] = ()) -> list[Step]:
+               maybe_lost: Collection[str] = (), left: Collection[str] = ()) -> list[Step]:
     """Return the steps that restore what these modules own. Reads the node and writes nothing.
 
     What other modules own stays as it is, because kube-proxy or Felix may manage it. ``maybe_lost``: modules
-    whose rules a reboot may have removed. They are restored, too, if nothing of them exists. Raises ``NetfilterError``.
+    whose rules a reboot may have removed. They are restored, too, if nothing of them exists. ``left``: modules of
+    which only the part in the collection's own table is restored. Raises ``NetfilterError``.
     """
     renew_limit()
+    # A node with nothing but egress entries needs no iptables.
+    shared = _plan_shared(snapshot, modules, node, maybe_lost) if {*modules, *maybe_lost} - {EGRESS_MODULE} else []
+    own = list(_plan_own_parts(snapshot, [*modules, *left], node, maybe_lost, shared)) if snapshot.own_tables else []
+    return [*(step for step in own if step.is_early), *shared, *(step for step in own if not step.is_early)]
+
+
+def _plan_own_parts(snapshot: Snapshot, modules: Collection[str], node: NodeState, maybe_lost: Collection[str],
+                    shared: Sequence[Step]) -> Iterator[OwnPartStep]:
+    def is_restored(module: str) -> bool:
+        return module in modules or (_is_lost(module, maybe_lost, node, shared) and not has_part(node, module))
+
+    if is_restored(EGRESS_MODULE):
+        yield plan_egress(node, snapshot.own_tables, snapshot.pods)
+    if is_restored(FLOATING_IP_MODULE):
+        parts, in_iptables = parse_parts(snapshot.parts), _floating_ips_in_iptables(snapshot)
+        of_felix = {family: [*floating_ip_rules(parts.get(family)), *in_iptables.get(family, ())]
+                    for family in snapshot.own_tables}
+        yield plan_floating_ips(node, snapshot.own_tables, of_felix, after_reboot=bool(maybe_lost))
+
+
+def _is_lost(module: str, maybe_lost: Collection[str], node: NodeState, steps: Sequence[Step]) -> bool:
+    """Return whether a reboot may have happened, and a module has none of Felix's chains."""
+    if module not in maybe_lost or (module in PART_OWNERS and felix_names.TABLE in node.table_names()):
+        return False
+    return not any(step.has_chains_of([module]) for step in steps if isinstance(step, RollbackStep))
+
+
+def _floating_ips_in_iptables(snapshot: Snapshot) -> dict[str, list[str]]:
+    return {family: [rule for tables in saved.tables.values() if "nat" in tables
+                     for rule in tables["nat"].chains.get(felix_names.FIP_DNAT, ())]
+            for family, saved in snapshot.families.items()}
+
+
+def _restricted_floating_ips(snapshot: Snapshot, family: str) -> Collection[str]:
+    return rules_of(parts_in(snapshot.own_tables, FLOATING_IP_MODULE).get(family), FIP_DNAT)
+
+
+def _plan_shared(snapshot: Snapshot, modules: Collection[str], node: NodeState,
+                 maybe_lost: Collection[str]) -> list[Step]:
+    """Return the steps for the chains and tables that kube-proxy and Felix have, too."""
     tools = find_all_tools(node)
     if IPV4 in snapshot.families and snapshot.families[IPV4].tables:
         # This fails if the node has lost its iptables since the snapshot.
@@ -102,7 +145,7 @@ def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState,
     parts = parse_parts(snapshot.parts)
     steps = [step for family in families if family in tools for step in _plan_family(
         node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, maybe_lost,
-        floating_ip_rules(parts.get(family)))]
+        [*floating_ip_rules(parts.get(family)), *_restricted_floating_ips(snapshot, family)])]
     # If a mode or a dataplane has changed since, the old rules must be complete before the new ones are removed.
     first, last = _plan_parts(node, snapshot, parts, modules, maybe_lost, steps)
     if first:
@@ -115,16 +158,11 @@ def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState,
 def _plan_parts(node: NodeState, snapshot: Snapshot, parts: Mapping[str, NftTable], modules: Collection[str],
                 maybe_lost: Collection[str], steps: Sequence[RollbackStep]) -> tuple[PartStep, PartStep]:
     """Return the steps for the tables ``calico``: of the modules that had no rules in iptables, and of the others."""
-    def is_lost(module: str) -> bool:
-        return module in maybe_lost and felix_names.TABLE not in node.table_names() and not any(
-            step.has_chains_of([module]) for step in steps)
-
-    owners = [name for name in PART_OWNERS if name in modules or is_lost(name)]
+    owners = [name for name in PART_OWNERS if name in modules or _is_lost(name, maybe_lost, node, steps)]
     in_iptables = [name for name in owners if any(
         _has_chains(family, [name], saved.tables.values()) for family, saved in snapshot.families.items())]
-    floating_ips = {family: [rule for tables in saved.tables.values() if "nat" in tables
-                             for rule in tables["nat"].chains.get(felix_names.FIP_DNAT, ())]
-                    for family, saved in snapshot.families.items()}
+    floating_ips = {family: [*rules, *_restricted_floating_ips(snapshot, family)]
+                    for family, rules in _floating_ips_in_iptables(snapshot).items()}
     return (plan_parts(node, parts, [name for name in owners if name not in in_iptables], floating_ips),
             plan_parts(node, parts, in_iptables, floating_ips))
 

@@ -1,0 +1,196 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The parts of the collection's own table, with their announcements, in a rollback.
+
+No other program writes this table, so a part is restored also beside a running Felix.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any, NamedTuple
+
+from ...cluster.inside import ClusterAddresses
+from ...egress import module as egress
+from ...egress.entries import names_pods
+from ...egress.pods import RECORD, PodResolver, read_local_pods
+from ...egress.selection import SelectedPod
+from ...felix.floating_ips.chains import mappings_in, stale_flows_between
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.egress_rules import EgressRule, render_part, rules_in
+from ...netfilter.nftables.listing import parse_table
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.own_table import (
+    EGRESS_MODULE,
+    EGRESS_NODES,
+    FIP_DNAT,
+    FLOATING_IP_MODULE,
+    TABLE,
+    part_of,
+    rules_of,
+)
+from ...netfilter.nftables.spelling import networks_in
+from ...netfilter.rules.addresses import parse_address, parse_network
+from ...node_state.from_kernel import KernelState
+from ...node_state.state import NodeState
+from ...reconcile.context import RunContext
+from ...reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
+from ...reconcile.states import RunOptions
+from ...runtime_files import machine_identity, read_runtime_file
+
+#: By family; None if there is none.
+Parts = Mapping[str, "NftTable | None"]
+
+
+class OwnPartStep(NamedTuple):
+    """The rollback of one module's part in all families. False if nothing differs."""
+
+    dataplane: OwnTableDataplane
+    planned: OwnTablePlan
+    #: Flows that will be stale.
+    stale_flows: list[FlowSelector]
+    #: Whether it goes before the steps for Felix's chains.
+    is_early: bool
+    #: After a reboot, another node may answer for an address by now. Otherwise both nodes of a move roll back at once.
+    gives_way: bool = False
+    needs: Collection[str] = ()
+
+    def __bool__(self) -> bool:
+        return bool(self.planned)
+
+    @property
+    def label(self) -> str:
+        """The module and the table."""
+        return f"{self.dataplane.module} in table {TABLE}"
+
+    def names(self) -> list[str]:
+        """Return what the step changes."""
+        tables = [f"{family} {TABLE}" for family, plan in self.planned.tables.items() if plan]
+        return [*tables, "announcements"] if self.planned.announcements else tables
+
+    def diff(self, limit: int) -> list[DiffEntry]:
+        """Return the changes as a diff."""
+        return self.dataplane.plan(_context(KernelState(), limit)).diff() if self else []
+
+    def carry_out(self, notes: list[str]) -> list[str]:
+        """Plan again, because the other module shares the table, and write. Raises ``NetfilterError``."""
+        context = RunContext(RunOptions(families=FAMILIES), (), applied_backends={})
+        context.has_current_objects = not self.gives_way
+        self.dataplane.plan(context).apply(lambda: None, [])
+        notes += map(str, context.warnings)
+        return self.names()
+
+    def describe_remaining(self) -> str:
+        """Return what may still differ after a failure."""
+        return ", ".join(self.names())
+
+
+def read_own_tables(node: NodeState) -> dict[str, str | None]:
+    """Return the text of the table by family, None if it does not exist. Empty if nft cannot read it."""
+    try:
+        return {family: node.table_text(family, TABLE) if node.own_table(family) else None for family in FAMILIES}
+    except NetfilterError:
+        return {}
+
+
+def read_pods() -> dict[str, Any]:
+    """Return the pods of the egress entries, and the boot in which their namespaces have these numbers."""
+    record = read_runtime_file(RECORD)
+    return {"record": record, "boot": machine_identity()} if record else {}
+
+
+def parts_in(texts: Mapping[str, str | None], module: str) -> Parts:
+    """Return a module's parts in the result of :func:`read_own_tables`. Raises ``NetfilterError``."""
+    return {family: None if text is None else part_of(parse_table(text), module) for family, text in texts.items()}
+
+
+def has_part(node: NodeState, module: str) -> bool:
+    """Return whether a module has rules in the table now."""
+    return any(part_of(node.own_table(family), module) for family in FAMILIES)
+
+
+def plan_floating_ips(node: NodeState, texts: Mapping[str, str | None], of_felix: Mapping[str, Sequence[str]],
+                      after_reboot: bool) -> OwnPartStep:
+    """Return the step for ``floating_ip``. ``of_felix``: the snapshot's rules in Felix's chain. Their flows stay.
+
+    An address that changes between the two places is never without a rule: the place that gets it is written first.
+    If addresses change in both directions, those with ports go first.
+    """
+    parts = parts_in(texts, FLOATING_IP_MODULE)
+
+    def stale_flows(family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:
+        restored = [*rules_of(after, FIP_DNAT), *of_felix.get(family, ())]
+        return stale_flows_between(rules_of(before, FIP_DNAT), restored, family)
+
+    dataplane = OwnTableDataplane(FLOATING_IP_MODULE, parts.get, stale_flows=stale_flows)
+    plan = dataplane.plan(_context(node))
+    restricts = any(_restricted(change.after) - _restricted(change.before) for change in plan.tables.values())
+    return OwnPartStep(dataplane, plan, plan.stale_flows() if plan else [], restricts, gives_way=after_reboot)
+
+
+def _restricted(table: NftTable | None) -> set[str]:
+    return set(mappings_in(rules_of(table, FIP_DNAT)))
+
+
+def plan_egress(node: NodeState, texts: Mapping[str, str | None], pods: Mapping[str, Any]) -> OwnPartStep:
+    """Return the step for ``egress_nat``. An entry gets back only the addresses that the same pods still have.
+
+    ``pods``: the result of :func:`read_pods`. Healing finds those that have another address by now.
+    """
+    record = _with_remaining_pods(pods)
+    addresses = [address for own in record.get("sources", {}).values() for address in own]
+    inside = ClusterAddresses(record.get("networks", ()))
+    parts = {family: _with_sources(family, part, addresses, inside)
+             for family, part in parts_in(texts, EGRESS_MODULE).items()}
+    dataplane = OwnTableDataplane(EGRESS_MODULE, parts.get, stale_flows=egress.stale_flows, record=(RECORD, record))
+    plan = dataplane.plan(_context(node))
+    return OwnPartStep(dataplane, plan, plan.stale_flows() if plan else [], is_early=True)
+
+
+def _with_remaining_pods(pods: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the saved record without the sources that their pods no longer have, or of which that is unknown."""
+    record = dict(pods.get("record", {}))
+    if not record.get("pods"):
+        return record
+    if pods["boot"] != machine_identity():
+        record["bindings"] = {}
+    sources: dict[str, list[str]] = {key: [] for key in record["sources"]}
+    with suppress(NetfilterError):
+        resolver = PodResolver(read_local_pods(), ClusterAddresses(record["networks"]), record["bindings"],
+                               may_bind=False)
+        for pod in map(SelectedPod._make, record["pods"]):
+            sources[pod.key] = list(filter(record["sources"][pod.key].__contains__, resolver.addresses_of(pod)))
+    return {**record, "sources": sources}
+
+
+def _with_sources(family: str, part: NftTable | None, addresses: Sequence[str],
+                  inside: ClusterAddresses) -> NftTable | None:
+    """Return a part in which the entries that name pods have no other sources than these addresses."""
+    rules = rules_in(part)
+    if part is None or not any(names_pods(rule.source_name) for rule in rules):
+        return part
+    remaining = [rule for rule in map(partial(_limited, addresses=addresses), rules) if rule.sources]
+    nodes = part.sets[EGRESS_NODES].elements if EGRESS_NODES in part.sets else {}
+    return render_part(family, remaining, inside.in_family(family).pods, nodes)
+
+
+def _limited(rule: EgressRule, addresses: Sequence[str]) -> EgressRule:
+    if not names_pods(rule.source_name):
+        return rule
+    networks = list(map(parse_network, networks_in(rule.sources)))
+    return rule._replace(sources=[address for address in addresses
+                                  if any(network.contains(parse_address(address)) for network in networks)])
+
+
+def _context(node: NodeState, diff_limit: int = 1) -> RunContext:
+    """Return the context of a plan that is not written. An address that cannot be announced is no error."""
+    context = RunContext(RunOptions(check_mode=True, families=FAMILIES, diff_limit=diff_limit), (), node,
+                         applied_backends={})
+    context.has_current_objects = True
+    return context
