@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 from ..felix.names import set_name
 from ..netfilter.nftables.model import NFT_FAMILIES
+from ..netfilter.rules.addresses import family_of
 from ..reconcile.states import ModuleOptions
 from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
@@ -109,7 +110,9 @@ class Configuration(NamedTuple):
         try:
             selected: dict[str, Any] = {
                 kind: [marker for marker in markers[kind] if marker[0] in (family, NFT_FAMILIES[family])]
-                for kind in markers.keys() - {"sets"}}
+                for kind in markers.keys() - {"sets", "announced"}}
+            if announced := [address for address in markers.get("announced", ()) if family_of(address) == family]:
+                selected["announced"] = announced
             selected["sets"] = {name: has_members for name, has_members in markers["sets"].items()
                                 if name.startswith(set_name(family, ""))}
         except (LookupError, TypeError, AttributeError):

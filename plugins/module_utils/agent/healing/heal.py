@@ -18,7 +18,7 @@ from .. import last_applied
 from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..lock import LockedError, locked
-from .markers import UNFINISHED_RESTORE, MarkerCheck
+from .markers import UNFINISHED_RESTORE, MarkerCheck, own_table_faults
 from .places import misplaced_modules
 from .schedule import ComparisonSchedule
 
@@ -60,8 +60,8 @@ def heal(state_dir: StateDir, log: Log) -> bool:
             if _is_damaged(state_dir, configurations, check, log):
                 return _reapply(state_dir, configurations, log)
             _finish_cleanup(log)
-            misplaced = misplaced_modules(state_dir, configurations, check, log)
-            is_in_place = not misplaced or _reapply(state_dir, misplaced, log)
+            outdated = _outdated_modules(state_dir, configurations, check, log)
+            is_in_place = not outdated or _reapply(state_dir, outdated, log)
             # All chains of the other modules are markers.
             return all(_compare_if_due(state_dir, configuration, log) for configuration in configurations
                        if configuration.module == "kube_nat_chains") and is_in_place
@@ -91,6 +91,17 @@ def _is_damaged(state_dir: StateDir, configurations: Sequence[Configuration], ch
             log(f"{configuration.module}: missing: {text}")
             damaged = True
     return damaged
+
+
+def _outdated_modules(state_dir: StateDir, configurations: Sequence[Configuration], check: MarkerCheck,
+                      log: Log) -> list[Configuration]:
+    """Return those that must run again although nothing was flushed that they share with others, and log why."""
+    outdated = {configuration.module for configuration in misplaced_modules(state_dir, configurations, check, log)}
+    for configuration in configurations:
+        for fault in own_table_faults(configuration):
+            log(f"{configuration.module}: {fault}")
+            outdated.add(configuration.module)
+    return [configuration for configuration in configurations if configuration.module in outdated]
 
 
 def _compare_if_due(state_dir: StateDir, configuration: Configuration, log: Log) -> bool:

@@ -19,14 +19,18 @@ from ...netfilter.kernel.ipset import Ipset
 from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.kernel.netlink import is_dormant
 from ...netfilter.kernel.nft import has_elements, has_rules
+from ...netfilter.nftables.own_table import EGRESS_MODULE, TABLE
 from ...reconcile.iptables.markers import HAS_RULE, HAS_RULES
 from ...stored.format import StateError
 
 if TYPE_CHECKING:
     from ...reconcile.result import RunResult
+    from ..last_applied import Configuration
 
 #: A runtime file that exists while rules are restored. If that is interrupted, the markers may exist without the rest.
 UNFINISHED_RESTORE = "unfinished-restore"
+#: See ``AnnouncementPlan.markers``.
+ANNOUNCED = "announced"
 
 _LOCK_TIMEOUT = 10
 
@@ -37,8 +41,35 @@ def find_markers(done: RunResult) -> dict[str, Any]:
     ``rules`` is a list of markers: family, backend, table, chain, kind, and a rule or ``""``. ``sets`` tells for the
     name of each set whether it must have members. ``nftables`` has family, table and name of chains that have rules.
     ``nftables_sets`` has family, table and name of sets, and whether each must have elements.
+    ``announced`` has the addresses for which the node must answer.
     """
-    return {"rules": [], "sets": {}, **(done.plans[0].markers() if done.plans else {})}
+    markers = {"rules": [], "sets": {}, **(done.plans[0].markers() if done.plans else {})}
+    # A further plan either removes rules, or is that for the collection's own table.
+    for plan in done.plans[1:]:
+        if getattr(plan, "table_name", "") == TABLE:
+            markers.update({kind: [*markers.get(kind, ()), *own] for kind, own in plan.markers().items() if own})
+    return markers
+
+
+def own_table_faults(configuration: Configuration) -> list[str]:
+    """Return why a module must run again for its part in the collection's own table. No other module needs to."""
+    markers = configuration.markers or {}
+    try:
+        missing = list(_missing_in_nftables(markers, of_own_table=True))
+        if markers.get(ANNOUNCED):
+            from ...reconcile.own_table.announcements import missing_announcements
+
+            missing += missing_announcements(markers[ANNOUNCED])
+        faults = [f"missing: {text}" for text in missing]
+        if configuration.module == EGRESS_MODULE:
+            from ...egress.pods import has_changed
+
+            if has_changed():
+                faults.append("the pods or the addresses of the node have changed")
+    except (NetfilterError, KeyError, ValueError, TypeError) as error:
+        # The run reports a fault of the node, and replaces damaged markers.
+        return [f"cannot be checked: {error}"]
+    return faults
 
 
 class MarkerCheck:
@@ -50,7 +81,7 @@ class MarkerCheck:
         self._ipset = Ipset()
 
     def missing(self, markers: Mapping[str, Any], path: str) -> list[str]:
-        """Return a description of everything that is missing. Raises ``NetfilterError``.
+        """Return a description of all that is missing outside the collection's own table. Raises ``NetfilterError``.
 
         ``path``: the file with the markers, for the message if it is damaged.
         """
@@ -59,7 +90,7 @@ class MarkerCheck:
             sets = dict(markers["sets"])
             missing = [text for family, backend, table, chain, kind, rule in rules
                        for text in self._missing_rule(family, backend, table, chain, kind, rule)]
-            missing += _missing_in_nftables(markers)
+            missing += _missing_in_nftables(markers, of_own_table=False)
         except (KeyError, ValueError, TypeError):
             raise StateError(f"{path} is damaged: its markers are not valid") from None
         return [*missing, *self._missing_sets(sets)]
@@ -96,18 +127,19 @@ class MarkerCheck:
         return self._tools[family, backend]
 
 
-def _missing_in_nftables(markers: Mapping[str, Any]) -> Iterator[str]:
-    chains = [tuple(map(str, marker)) for marker in markers.get("nftables", ())]
+def _missing_in_nftables(markers: Mapping[str, Any], of_own_table: bool) -> Iterator[str]:
+    chains, sets = ([(str(family), str(table), *rest) for family, table, *rest in markers.get(kind, ())
+                     if (table == TABLE) == of_own_table] for kind in ("nftables", "nftables_sets"))
     for family, table, chain in chains:
-        if not has_rules(family, table, chain):
+        if not has_rules(family, table, str(chain)):
             yield f"rules of chain {chain} in nftables table {family} {table}"
     for family, table in sorted({marker[:2] for marker in chains}):
         # A table that cannot be read lacks its rules, which is reported above.
         with suppress(NetfilterError):
             if is_dormant(family, table):
                 yield f"hooks of the dormant nftables table {family} {table}"
-    for family, table, name, needs_elements in markers.get("nftables_sets", ()):
-        is_filled = has_elements(str(family), str(table), str(name))
+    for family, table, name, needs_elements in sets:
+        is_filled = has_elements(family, table, str(name))
         if is_filled is None:
             yield f"set {name} in nftables table {family} {table}"
         elif needs_elements and not is_filled:
