@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ..cluster.input import ClusterFile, cluster_objects, node_name_of, read_input
-from ..cluster.kinds import markers, names_of_pods
+from ..cluster.kinds import LOCAL_POD, markers
 from ..node_state.state import NodeState
 from ..reconcile.node_rules import nftables_tables, read_node_rules
 from ..reconcile.owner import is_followed_node
@@ -25,11 +25,12 @@ from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, FOLLOW_UNSAVED, has_r
 from ..state_dir import FOLLOW, StateDir
 from .commit_confirm.guard import configurations_in_force
 from .follow.followed import FollowedObjects, has_unsaved_objects, objects_for
-from .follow.resources import follows_cluster, names_pods, needed_resources
+from .follow.resources import follows_cluster, needed_resources
 from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
 from .installed_agent import agent_path
 from .last_applied import Configuration, cluster_copy
 from .lock import locked
+from .own_entries import needs_nodes, needs_pods
 
 #: Seconds for a follower that runs to load a very large cluster.
 _LOADING_TIME = 60.0
@@ -74,7 +75,7 @@ def as_items(objects: dict[str, list[Any]]) -> list[Any]:
 
 def may_be_followed(task: ModuleOptions) -> bool:
     """Return whether the follower could write the rules of a task."""
-    if task.has_inline_data and not names_of_pods(getattr(task, "mappings", None)):
+    if task.has_inline_data and not (needs_pods(vars(task)) or needs_nodes(vars(task))):
         return False
     has_cluster = task.state == "present" and bool(task.cluster) and task.exclusive and not task.saves
     return has_cluster and not task.is_audit and is_followed_node(StateDir(task.state_dir))
@@ -82,9 +83,9 @@ def may_be_followed(task: ModuleOptions) -> bool:
 
 def unfollowed_names(task: ModuleOptions, detected: ModuleOptions, followed: FollowedInput,
                      state_dir: StateDir) -> list[str]:
-    """Return a warning if the follower of this node will not move the floating IPs that name their pods."""
-    has_names = may_be_followed(task) and names_of_pods(getattr(task, "mappings", None))
-    is_current = followed.objects is not None and not followed.warning
+    """Return a warning if the follower of this node will not follow the pods of mappings or egress entries."""
+    has_names = may_be_followed(task) and needs_pods(vars(task))
+    is_current = LOCAL_POD in (followed.objects or {}) and not followed.warning
     if not has_names or is_current or not getattr(detected, "enabled", True):
         return []
     # Few runs need an HTTP client.
@@ -141,12 +142,12 @@ def _newest_objects(state_dir: StateDir, present: Configuration, answer: Followe
     objects = objects_for(present, saved.read([present]))
     refusal = (f"{problem}, and the rules can be newer than its saved objects. So this run does not change them. "
                f"{_HOW_TO_UPDATE}")
-    if objects is None and names_pods(present) and answer.state == FollowerState.OUTDATED:
+    if objects is None and needs_pods(present.params or {}) and answer.state == FollowerState.OUTDATED:
         # It has never got the Pods, as without the right to list them. The rules must not keep an old address.
         return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     if has_unsaved_objects(present):
         return FollowedInput(objects or {}, warning, refusal, is_unsaved=True)
-    if objects is None and (not saved.changed_at() or names_pods(present)):
+    if objects is None and (not saved.changed_at() or needs_pods(present.params or {})):
         # The follower has never written, so the rules have the objects of an earlier run.
         return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     return FollowedInput(objects or _stored_objects(present), warning, refusal)

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
+from ...cluster.kinds import LOCAL_POD
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.iptables import LEGACY
@@ -29,10 +30,11 @@ from ...state_dir import APPLIED, FOLLOW, StateDir
 from ..commit_confirm.confirm import finish_confirmation
 from ..commit_confirm.guard import configurations_in_force
 from ..followed_input import as_items
-from ..healing.markers import MarkerCheck
+from ..healing.markers import MarkerCheck, own_table_faults
 from ..healing.places import misplaced_modules
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
+from ..own_entries import has_own_entries
 from .conntrack_settings import ConntrackSettings
 from .continuity import Continuity
 from .followed import FollowedObjects, objects_for
@@ -48,7 +50,9 @@ from .resources import (
     KINDS,
     SERVICE_RESOURCES,
     Objects,
+    can_lack_pods,
     follows_cluster,
+    kinds_of,
     names_pods,
     own_node_name,
 )
@@ -113,6 +117,8 @@ class _Follower:
         self._lock_time = 0
         #: When a module of Calico may run again after its failure. The Services do not wait for it.
         self._retry_at: dict[str, float] = {}
+        #: The configuration of each module's last update, and the same with the markers that this has left.
+        self._left: dict[str, tuple[Configuration, Configuration]] = {}
         self._has_proxy = False
         self._conntrack = ConntrackSettings(options.conntrack, options.conntrack_timeouts, log)
 
@@ -130,8 +136,8 @@ class _Follower:
         self._answer_for_rules(configurations)
         self._share_objects()
         if not self._store.collections:
-            self._log("warning: there is nothing to follow. Write Services, or floating IPs that name their pods, from "
-                      "a cluster file with the role node, with apply, or with remember: true")
+            self._log("warning: there is nothing to follow. Write Services, egress entries, or floating IPs that name "
+                      "their pods, from a cluster file with the role node, with apply, or with remember: true")
         notify("READY=1")
         while not self._stopped.is_set():
             self._wait()
@@ -203,7 +209,7 @@ class _Follower:
             return FollowerAnswer(FollowerState.UNFOLLOWED)
         if self._is_replaced() and not with_objects:
             return FollowerAnswer(FollowerState.LOADING)
-        return self._in_force.answer(module, with_objects)
+        return self._in_force.answer(module, self._kinds.get(module) or KINDS[module], with_objects)
 
     def _answer_for_rules(self, configurations: Sequence[Configuration]) -> None:
         """Serve the health checks for rules that no update of this process has written, or for none."""
@@ -296,11 +302,18 @@ class _Follower:
         """Watch all resources that the configurations need."""
         self._store.node_name = own_node_name(configurations)
         self._watches.fit(configurations)
-        self._kinds = {one.module: KINDS.get(one.module, ()) if follows_cluster(one) else () for one in configurations}
+        self._kinds = {one.module: self._usable_kinds(one) for one in configurations}
         for one in configurations:
             if one.module == KUBE_PROXY and one.params:
                 self._statistics.answer_as(str(one.params.get("mode")), str(one.params.get("layout")))
         self._fit_ports(has_services=_followed_proxy(configurations) is not None)
+
+    def _usable_kinds(self, configuration: Configuration) -> Sequence[str]:
+        """Return the kinds that a module gets. Without the right to read Pods, it can still follow the Nodes."""
+        never_had_pods = LOCAL_POD in self._store.missing() and LOCAL_POD not in self._watches.resumed
+        if never_had_pods and LOCAL_POD in self._store.problems() and can_lack_pods(configuration):
+            return [kind for kind in kinds_of(configuration) if kind != LOCAL_POD]
+        return kinds_of(configuration)
 
     def _update(self, check: bool) -> None:
         """Update the modules whose input has changed; with ``check`` also those whose rules somebody has changed."""
@@ -329,7 +342,7 @@ class _Follower:
                 known = {kind: objects[kind] for kind in objects.keys() - unknown}
                 if has_services:
                     self._followed.announce(configurations, known)
-                self._update_modules(complete, objects, compare)
+                self._update_modules(complete, objects, compare, check)
                 if _followed_proxy(complete) is None:
                     self._answer_for_rules(configurations)
                 if check:
@@ -346,7 +359,7 @@ class _Follower:
 
     def _note_objects(self, configurations: Sequence[Configuration], objects: Objects) -> None:
         if KUBE_PROXY not in self._errors:
-            failed = {kind for module in self._errors for kind in KINDS.get(module, ())} - {*KINDS[KUBE_PROXY]}
+            failed = {kind for module in self._errors for kind in self._kinds.get(module, ())} - {*KINDS[KUBE_PROXY]}
             self._followed.note(configurations, objects, failed)
 
     def _end_update(self, started: float, now: float, has_compared: bool, is_loading: bool) -> None:
@@ -389,12 +402,18 @@ class _Follower:
                 self._updaters.pop(configuration.module, None)
         return waiting, unknown
 
-    def _update_modules(self, configurations: Sequence[Configuration], objects: Objects, compare: bool) -> None:
+    def _update_modules(self, configurations: Sequence[Configuration], objects: Objects, compare: bool,
+                        check: bool) -> None:
         for configuration in configurations:
-            if self._retry_at.get(configuration.module, 0) > time.monotonic():
+            module, kinds = configuration.module, self._kinds[configuration.module]
+            if self._retry_at.get(module, 0) > time.monotonic():
                 continue
-            self._report(configuration.module, self._update_module(configuration, objects, compare))
-            if self._stopped.is_set() and configuration.module in self._errors:
+            if check and module in self._updaters and has_own_entries(configuration.params or {}):
+                self._updaters[module].forget_input()
+            has_live_pods = LOCAL_POD in kinds and LOCAL_POD not in self._store.problems()
+            own = {kind: items for kind, items in objects.items() if kind in kinds}
+            self._report(module, self._update_module(configuration, own, compare, has_live_pods))
+            if self._stopped.is_set() and module in self._errors:
                 break
 
     def _forget_other_modules(self) -> None:
@@ -413,6 +432,7 @@ class _Follower:
         """
         check = MarkerCheck()
         flushed = self._flushed([with_lasting_markers(one) for one in waiting], check)
+        flushed += [one.module for one in waiting if self._has_own_table_faults(one)]
         flushed += self._misplaced([one for one in waiting if one.module not in flushed], check, is_waiting=True)
         for one in waiting:
             known: Objects | None = objects
@@ -422,13 +442,22 @@ class _Follower:
             self._report(one.module, self._update_module(one, known, True) if one.module in flushed else "")
             self._updaters.pop(one.module, None)
 
-    def _update_module(self, configuration: Configuration, objects: Objects | None, compare: bool) -> str:
+    def _has_own_table_faults(self, configuration: Configuration) -> bool:
+        """Make the checks that healing would make, and log what they find."""
+        updated, left = self._left.get(configuration.module, (None, configuration))
+        faults = own_table_faults(left if updated == configuration else configuration)
+        for fault in faults:
+            self._log(f"{configuration.module}: {fault}")
+        return bool(faults)
+
+    def _update_module(self, configuration: Configuration, objects: Objects | None, compare: bool,
+                       has_live_pods: bool = False) -> str:
         """Return the error if the update failed."""
         module = configuration.module
         updater = self._updaters.setdefault(module, ModuleUpdater(self._state_dir, module, self._log))
         self._in_force.note(module, None)
         try:
-            updated = updater.update(configuration, objects, compare)
+            updated = updater.update(configuration, objects, compare, has_live_pods)
         except (NetfilterError, ValueError) as error:
             return f"NOT updated: {error}"
         except KeyError as error:
@@ -436,6 +465,7 @@ class _Follower:
         self._in_force.note(module, objects)
         if updated is None:
             return ""
+        self._left[module] = configuration, configuration._replace(markers=updated.markers)
         if updated.summary:
             self._log(f"{module}: {updated.summary} in {updated.seconds:.2f} s")
         if updated.health_checks is not None:

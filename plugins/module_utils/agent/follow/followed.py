@@ -15,7 +15,7 @@ from ...runtime_files import FOLLOW_UNSAVED, read_runtime_file, write_runtime_fi
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import NewerFormatError, StateError
 from ..last_applied import Configuration
-from .resources import KINDS, OPTIONAL_KINDS, Objects, follows_cluster, needed_resources
+from .resources import OPTIONAL_KINDS, Objects, kinds_of, needed_resources
 
 _FILE = (FOLLOW, "followed.json")
 #: If only endpoints change, the file is written at most once in so many seconds. It can have many megabytes.
@@ -40,7 +40,7 @@ class FollowedObjects:
             if found is None:
                 return {}
             kinds = {kind for applied in configurations if applied.source in found["cluster_files"]
-                     and follows_cluster(applied) for kind in KINDS.get(applied.module, ())}
+                     for kind in kinds_of(applied)}
             return {kind: [item for item in items if isinstance(item["metadata"]["name"], str)]
                     for kind, items in found["items"].items() if kind in kinds}
         except NewerFormatError:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..last_applied import Configuration
-from .resources import KINDS, Objects
+from .resources import Objects
 from .sharing import FollowerAnswer, FollowerState
 from .store import Store
 
@@ -54,10 +54,10 @@ class ObjectsInForce:
         self._replaced.pop(module, None)
         return False
 
-    def answer(self, module: str, with_objects: bool) -> FollowerAnswer:
-        """Return the response for a module whose kinds are watched."""
+    def answer(self, module: str, needed: Sequence[str], with_objects: bool) -> FollowerAnswer:
+        """Return the response for a module whose kinds are watched. ``needed``: these kinds."""
         collections = self._store.collections
-        kinds = [kind for kind in KINDS[module] if kind in collections]
+        kinds = [kind for kind in needed if kind in collections]
         problem, is_complete = self._problem(kinds), self._store.is_complete(kinds)
         state = FollowerState.CURRENT if is_complete else FollowerState.LOADING
         objects = None

@@ -13,20 +13,22 @@ from ...cluster.input import ClusterFile, node_name_of, read_input
 from ...cluster.kinds import LOCAL_POD, names_of_pods
 from ...cluster.listing import RESOURCES, Resource
 from ..last_applied import Configuration, Params
+from ..own_entries import has_pod_names, needs_nodes, needs_pods
 
 #: The objects of each kind by namespace.
 Objects = Mapping[str, Mapping[str, Sequence["dict[str, Any]"]]]
 
-#: The kinds from which each module computes its rules. The others need none.
+#: The kinds from which each module computes its rules. The others need none. :func:`kinds_of` adds those of entries.
 KINDS = {
     "kube_nat_chains": ("Service", "EndpointSlice", "Node", "ServiceCIDR"),
     "calico_masq": ("IPPool", "Node"),
     "floating_ip": ("WorkloadEndpoint", "Pod", LOCAL_POD),
     "service_loop_block": ("BGPConfiguration", "IPPool"),
+    "egress_nat": (),
 }
 #: ``inline_inputs`` of their options. Importing those would make each module load the code of all others.
 INLINE_INPUTS = {"kube_nat_chains": ["services"], "calico_masq": ["pools"], "floating_ip": ["mappings", "objects"],
-                 "service_loop_block": ["cidrs", "bgp_configuration"]}
+                 "service_loop_block": ["cidrs", "bgp_configuration"], "egress_nat": ["entries"]}
 #: A cluster with rules always has such objects, so a list without them is held back.
 ESSENTIAL_KINDS = ("Service", "EndpointSlice", "IPPool")
 #: Updates do not wait for these kinds. A server may not know them, or the token may not be allowed to read them.
@@ -41,9 +43,24 @@ SERVICE_RESOURCES = (
 
 def follows_cluster(configuration: Configuration) -> bool:
     """Return whether a module takes its entries from a cluster file, which live objects can replace."""
-    has_cluster = bool(configuration.params and configuration.params.get("cluster"))
-    needs_objects = not has_inline_data(configuration) or names_pods(configuration)
-    return configuration.module in KINDS and has_cluster and needs_objects
+    params = configuration.params or {}
+    if configuration.module not in KINDS or not params.get("cluster"):
+        return False
+    return not has_inline_data(configuration) or needs_pods(params) or needs_nodes(params)
+
+
+def kinds_of(configuration: Configuration) -> tuple[str, ...]:
+    """Return the kinds whose live objects a module gets, as far as they are watched."""
+    if configuration.params is None or not follows_cluster(configuration):
+        return ()
+    of_entries = (resource.kind for resource in _for_own_entries(configuration.params))
+    return tuple(dict.fromkeys((*KINDS[configuration.module], *of_entries)))
+
+
+def can_lack_pods(configuration: Configuration) -> bool:
+    """Return whether a module can follow the Nodes alone, because its options have the pods of the last run."""
+    params = configuration.params or {}
+    return needs_nodes(params) and ("named_pods" in params or not has_pod_names(params))
 
 
 def names_pods(configuration: Configuration) -> bool:
@@ -70,7 +87,9 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
             if one.params.get("mode") == "nftables":
                 resources["ServiceCIDR"] = RESOURCES["ServiceCIDR"]
         elif one.module == "floating_ip":
-            resources.update((resource.kind, resource) for resource in _for_floating_ips(one.params, name))
+            resources.update((resource.kind, resource) for resource in _for_floating_ips(one, name))
+        elif one.module == "egress_nat":
+            resources.update((resource.kind, resource) for resource in _for_own_entries(one.params))
         else:
             resources.update((kind, RESOURCES[kind]) for kind in KINDS[one.module] if kind != "Node")
             if one.params.get("exclusions") == "pools_and_hosts":
@@ -78,14 +97,28 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
     return list(resources.values())
 
 
-def _for_floating_ips(params: Params, node: str) -> list[Resource]:
-    has_names = bool(names_of_pods(params.get("mappings")))
-    if not has_names and _has_workload_endpoints(params):
+def _for_floating_ips(configuration: Configuration, node: str) -> list[Resource]:
+    params, has_entries = configuration.params or {}, has_inline_data(configuration)
+    if not has_entries and _has_workload_endpoints(params):
         return [RESOURCES["WorkloadEndpoint"]]
     if params.get("enabled") is False:
         # The module ignores Pods, so the node needs no right to read them.
         return []
-    return [RESOURCES["Pod"]._replace(kind=LOCAL_POD if has_names else "Pod", field_selector=f"spec.nodeName={node}")]
+    return _for_own_entries(params) if has_entries else [_pods_of(node, "Pod")]
+
+
+def _for_own_entries(params: Params) -> list[Resource]:
+    """Return the resources for mappings and egress entries that the options list."""
+    resources = [_pods_of(node_name_of(params.get("node_name")), LOCAL_POD)] if needs_pods(params) else []
+    if needs_nodes(params):
+        resources.append(RESOURCES["Node"])
+        if "IPPool" in _kinds_in(params["cluster"]):
+            resources.append(RESOURCES["IPPool"])
+    return resources
+
+
+def _pods_of(node: str, kind: str) -> Resource:
+    return RESOURCES["Pod"]._replace(kind=kind, field_selector=f"spec.nodeName={node}")
 
 
 def own_node_name(configurations: Iterable[Configuration]) -> str:
@@ -109,7 +142,7 @@ def applied_objects(configurations: Sequence[Configuration], log: Callable[[str]
 def is_applied_kind(kind: str, configurations: Iterable[Configuration]) -> bool:
     """Return whether a module may have rules from objects of a kind in its cluster file."""
     return any(kind in _kinds_in(applied.params["cluster"]) for applied in configurations
-               if applied.params and follows_cluster(applied) and kind in KINDS[applied.module])
+               if applied.params and kind in kinds_of(applied))
 
 
 @lru_cache(maxsize=len(KINDS))

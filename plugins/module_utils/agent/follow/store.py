@@ -26,6 +26,8 @@ ELIGIBLE = "nodeEligible"
 _REMOVAL_TAINT = "ToBeDeletedByClusterAutoscaler"
 #: So many lists in a row must show a large loss before it is applied.
 _CONFIRMING_LISTS = 3
+#: The UID tells a pod from the next one that gets its address.
+_LOCAL_POD_FIELDS = {**KEPT_FIELDS["Pod"], "metadata": {**KEPT_FIELDS["Pod"]["metadata"], "uid": True}}
 
 #: The address type of an EndpointSlice, and when its change was caused, in seconds since 1970.
 Trigger = tuple[str, float]
@@ -155,7 +157,7 @@ class Collection:
     def reduce(self, item: dict[str, Any]) -> dict[str, Any]:
         """Return the fields of an object that modules read, and the time of its change."""
         if self._kind == LOCAL_POD:
-            return {**keep_fields(item, KEPT_FIELDS["Pod"]), "kind": LOCAL_POD}
+            return {**keep_fields(item, _LOCAL_POD_FIELDS), "kind": LOCAL_POD}
         reduced = reduce_item(item)
         metadata = item.get("metadata") or {}
         trigger = (metadata.get("annotations") or {}).get(_TRIGGER_TIME)

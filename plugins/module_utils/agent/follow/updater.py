@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
@@ -40,10 +40,11 @@ from ...reconcile.states import ModuleOptions
 from ...state_dir import StateDir
 from ..commit_confirm import guard
 from ..healing.confirmed_places import keep_places, read_places
+from ..healing.markers import find_markers
 from ..last_applied import Configuration
 from ..modules import MODULES
 from .health_checks import Answers, answers_for
-from .resources import KINDS, Objects, follows_cluster
+from .resources import Objects, follows_cluster, kinds_of
 
 KUBE_PROXY = "kube_nat_chains"
 #: Number of services that a log message names.
@@ -60,6 +61,8 @@ class Updated(NamedTuple):
     seconds: float
     #: None for other modules than that of kube-proxy.
     health_checks: Answers | None
+    #: The markers of the rules that it has left; empty for kube-proxy.
+    markers: Mapping[str, Any]
 
 
 class ModuleUpdater:
@@ -90,16 +93,22 @@ class ModuleUpdater:
         """Return whether nobody has changed the rules since the last update."""
         return self._known is not None and bool(self._fingerprints) and self._fingerprints == self._read_fingerprints()
 
-    def update(self, configuration: Configuration, objects: Objects | None, compare: bool) -> Updated | None:
+    def forget_input(self) -> None:
+        """Let the next update plan again. It always reads the collection's own table, announcements and pods."""
+        self._input = None
+
+    def update(self, configuration: Configuration, objects: Objects | None, compare: bool,
+               has_live_pods: bool = False) -> Updated | None:
         """Update the rules, if their input has changed since the last successful update. Otherwise return None.
 
         Raises ``NetfilterError`` and ``ValueError``; the rules stay as they are then.
 
         ``objects``: None for those of the cluster file that was applied last.
         ``compare``: read all rules from the kernel, instead of relying on what the last update has left.
+        ``has_live_pods``: the objects show which pods the node has now.
         """
         started = time.monotonic()
-        needed = ({kind: objects[kind] for kind in KINDS[self._module] if kind in objects}
+        needed = ({kind: objects[kind] for kind in kinds_of(configuration) if kind in objects}
                   if objects is not None and follows_cluster(configuration) else None)
         new_input = configuration, needed, local_addresses()
         if not compare and self._input == new_input:
@@ -112,6 +121,7 @@ class ModuleUpdater:
         assumed = None if compare else known
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
+        context.has_current_objects = has_live_pods
         self._keep_places(context)
         epoch = self._flow_epoch()
         if context.node is known:
@@ -131,7 +141,8 @@ class ModuleUpdater:
         self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
         self._input = new_input
         self._log_news(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
-        return Updated(_summary(done), time.monotonic() - started, self._health_checks)
+        return Updated(_summary(done), time.monotonic() - started, self._health_checks,
+                       {} if module.has_services else find_markers(done))
 
     def _keep_places(self, context: RunContext) -> None:
         if self._module != KUBE_PROXY:

@@ -33,7 +33,14 @@ from ..options import KEPT_DISTANT_PODS, FloatingIPOptions
 from ..parameter import Sign
 from ..unread import has_rule, refuse_loss
 from .chains import absent_rules, desired_rules, keeping_flows, stale_flows, stale_table_flows
-from .named_pods import inline_floating_ips, misspelled_pod, passing_name_warnings, released_addresses, stale_warnings
+from .named_pods import (
+    followed_pods,
+    inline_floating_ips,
+    misspelled_pod,
+    passing_name_warnings,
+    released_addresses,
+    stale_warnings,
+)
 from .objects import (
     FloatingIP,
     check_keys,
@@ -91,6 +98,11 @@ def _add_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOption
 
     if any(floating.keys.outgoing for floating in floating_ips):
         objects = cluster_objects(options, objects, [])
+    if (followed := followed_pods(objects or ())) is not None:
+        # These are newer than what the last run has found on the node.
+        here = followed.names_by_address()
+        options = replace(options, with_distant_pods=[floating.external.text for floating in floating_ips
+                                                      if floating.internal.text not in here])
     context.companion = companion_of(floating_ips, options, objects or ())
 
 

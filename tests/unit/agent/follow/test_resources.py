@@ -5,6 +5,9 @@
 
 from __future__ import annotations
 
+import json
+
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import (
     follows_cluster,
     needed_resources,
@@ -22,3 +25,21 @@ def test_each_module_can_be_followed() -> None:
 
 def test_pods_are_not_watched_while_floating_ips_are_disabled() -> None:
     assert needed_resources([Configuration("floating_ip", {"cluster": "/nonexistent", "enabled": False})]) == []
+
+
+FIXED = {"external": "192.0.2.25", "internal": "10.244.1.25"}
+
+
+@pytest.mark.parametrize(("module", "entry", "exported", "kinds"), [
+    ("egress_nat", {"from": "billing/*"}, "Node", {"LocalPod", "Node"}),
+    ("egress_nat", {"from": "10.244.0.0/16"}, "IPPool", {"Node", "IPPool"}),
+    ("floating_ip", {**FIXED, "outgoing": True}, "Node", {"Node"}),
+    ("floating_ip", {**FIXED, "announce": True}, "IPPool", {"LocalPod"}),
+    ("floating_ip", {**FIXED, "announce": False, "ports": [25]}, "Node", set())])
+def test_entries_need_only_the_objects_that_their_rules_depend_on(tmp_path, module, entry, exported, kinds) -> None:
+    path = tmp_path / "cluster.json"
+    path.write_text(json.dumps({"kind": exported, "metadata": {"name": "node-1"}}))
+    params = {"cluster": str(path), "node_name": "node-1", "entries" if module == "egress_nat" else "mappings": [entry]}
+    resources = needed_resources([Configuration(module, params)])
+    assert {resource.kind: resource.field_selector for resource in resources} == {
+        kind: "spec.nodeName=node-1" if kind == "LocalPod" else "" for kind in kinds}

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Collection, Store
-from support.samples.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 TRIGGER = "endpoints.kubernetes.io/last-change-trigger-time"
 
@@ -21,6 +21,16 @@ def _reduced(one: Collection, *items: dict[str, Any]) -> list[dict[str, Any]]:
 @pytest.fixture
 def store() -> Store:
     return Store(50, lambda _text: None)
+
+
+def test_a_heartbeat_of_a_node_is_no_change(store: Store) -> None:
+    nodes, node = store.add("Node", []), kubernetes_node("node2", ready="True")
+    nodes.replace(_reduced(nodes, node))
+    store.take()
+    node["metadata"]["resourceVersion"] = "2"
+    node["status"]["conditions"][0]["lastHeartbeatTime"] = "2026-12-17T10:00:09Z"
+    nodes.update(nodes.reduce(node))
+    assert store.queued is None
 
 
 def test_changes_that_modules_do_not_read_are_ignored(store: Store) -> None:

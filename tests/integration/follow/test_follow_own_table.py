@@ -1,0 +1,123 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The follower and the collection's own table."""
+
+from __future__ import annotations
+
+import time
+from contextlib import contextmanager
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
+from support.fakes.cluster_api import cluster_api
+from support.fakes.programs import running
+from support.harness.follower import follower, write_options
+from support.networks.addressed_node import (
+    BILLING,
+    ENTRY,
+    MAIL,
+    MAPPING,
+    OWN,
+    PARTNER,
+    addressed_node,
+    cluster_node,
+)
+
+NEW_NODE = "198.51.100.12"
+
+
+@pytest.fixture
+def site(nft_agent):
+    with addressed_node(nft_agent) as addressed:
+        yield addressed
+
+
+@contextmanager
+def followed(site, may_read_pods=True, **options):
+    certificates = site.agent.folder.parent / "pki"
+    with cluster_api(site.node, certificates) as api:
+        api.replace(list(site.objects.values()))
+        api.errors.update({} if may_read_pods else {"/api/v1/pods": 403})
+        write_options(site.agent, certificates, **options)
+        with follower(site.agent) as program:
+            program.wait_for_update()
+            yield api, program
+
+
+def end_pod(site, api, name):
+    site.end_pod(name)
+    api.delete("Pod", *name.split("/"))
+
+
+def test_entries_follow_their_pods_and_the_nodes(site):
+    site.write_all()
+    with followed(site, sync_period=600) as (api, program):
+        end_pod(site, api, "billing/api")
+        end_pod(site, api, "mail/smtp-0")
+        api.put(site.start_pod("shop/web", BILLING))
+        program.wait(lambda: not site.tables() and not site.announcements())
+        assert site.seen_as("shop/web") == OWN
+        api.put(site.start_pod("billing/api", "10.244.1.8"), site.start_pod("mail/smtp-0", "10.244.1.26"),
+                cluster_node(2, NEW_NODE))
+        program.wait(lambda: site.tables().count(NEW_NODE) == 2 and site.announcements())
+        assert site.works()
+
+
+@pytest.mark.slow
+def test_the_follower_restores_a_table_and_an_announcement(site):
+    site.write_all()
+    with followed(site, sync_period=0.3) as (_api, program):
+        for damage in ("nft delete table ip nodenet", "ip link set up0 down; ip link set up0 up"):
+            with program.paused():
+                site.node.exec("sh", "-c", damage)
+            program.wait(lambda: "chain egress" in site.tables() and len(site.announcements()) == 3)
+            assert site.works()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_named_pods", [True, False])
+def test_without_the_right_to_read_pods_it_makes_the_checks_of_healing(site, has_named_pods):
+    # The controller passes the pods. Otherwise only the node's copy of the export has them.
+    named = {"named_pods": {"billing/*": [["billing/api", "node1", [BILLING], ""]]}} if has_named_pods else {}
+    site.run(egress_nat, entries=[ENTRY], **named)
+    with followed(site, may_read_pods=False, sync_period=0.3) as (api, program):
+        with program.paused():
+            site.node.exec("nft", "delete table ip nodenet")
+        program.wait(site.tables)
+        assert site.seen_as("billing/api") == PARTNER
+        assert "nodenet_follow_floating_ips" in str(site.run(egress_nat, entries=[ENTRY], **named)["warnings"])
+        if has_named_pods:
+            api.put(cluster_node(2, NEW_NODE))
+            program.wait(lambda: NEW_NODE in site.tables())
+        site.end_pod("billing/api")
+        site.start_pod("shop/web", BILLING)
+        program.wait(lambda: site.seen_as("shop/web") == OWN)
+        program.wait_for_update(time.time() + 0.3)
+        log = program.log
+        program.wait_for_update(time.time() + 0.6)
+        assert program.log == log
+
+
+@pytest.mark.slow
+def test_a_mapping_with_an_address_is_announced_only_while_the_node_has_the_pod(site):
+    site.run(floating_ip, mappings=[{**MAPPING, "internal": MAIL}])
+    with followed(site, sync_period=600) as (api, program):
+        end_pod(site, api, "mail/smtp-0")
+        program.wait(lambda: not site.announcements())
+        api.put(site.start_pod("mail/smtp-0", MAIL), cluster_node(2, NEW_NODE))
+        program.wait(lambda: site.announcements() and NEW_NODE in site.tables())
+        assert site.is_open(25)
+
+
+@pytest.mark.slow
+def test_egress_is_followed_beside_felix_and_kube_proxy_and_a_rollback_keeps_the_present_pods(site, tmp_path):
+    with running("calico-node", site.node, tmp_path), running("kube-proxy", site.node, tmp_path):
+        site.run(egress_nat, entries=[ENTRY])
+        with followed(site, sync_period=600) as (api, program):
+            site.agent.armed()
+            site.run(egress_nat, entries=[{**ENTRY, "to": ["203.0.113.0/24"]}], guard="run-1")
+            api.put(site.start_pod("billing/job", "10.244.1.9"))
+            program.wait(lambda: "10.244.1.9" in site.tables())
+            assert not site.agent.guard("rolled_back", "run-1").get("failed")
+            assert site.seen_as("billing/job") == PARTNER
