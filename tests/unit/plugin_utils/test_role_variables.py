@@ -34,6 +34,15 @@ def test_what_the_variables_say_about_node_ports_on_localhost(own, expected):
     assert prepare_arguments(variables(**own), BEFORE_RULES).get("localhost_nodeports") is expected
 
 
+@pytest.mark.parametrize(("own", "expected"), [
+    ({"node_egress": []}, False), ({"node_egress__billing": [{"from": "billing/*", "address": "keep"}]}, True),
+    ({"node_calico_nat": True, "calico_nat_floating_ip_mappings": [{"announce": "no"}]}, False),
+    ({"node_calico_nat": True, "calico_nat_floating_ip_mappings__mail": [{"ports": [25]}]}, True),
+    ({"node_calico_nat": False, "calico_nat_floating_ip_mappings": [{"outgoing": True}]}, False)])
+def test_only_entries_for_the_own_table_add_nft(own, expected):
+    assert prepare_arguments(variables(**own), BEFORE_RULES)["nftables"] is expected
+
+
 @pytest.mark.parametrize(("name", "value"), [("prerequisites_route_localnet", "sometimes"),
                                              ("prerequisites_install", "perhaps")])
 def test_an_invalid_variable_of_prerequisites_is_named(name, value):

@@ -12,10 +12,12 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
+from ....module_utils.agent.own_entries import has_own_entries
 from ....module_utils.commands.persist_rules import PersistOptions
 from ....module_utils.commands.prepare_node import PrepareOptions
 from ....module_utils.system.localnet import names_loopback
-from ..variables.settings import Variables, unstored_modules
+from ..variables.entry_lists import parts_of
+from ..variables.settings import EGRESS, Variables, unstored_modules
 from .agent import agent_arguments
 from .role_task import checked_arguments
 from .route_localnet import needs_route_localnet
@@ -57,7 +59,17 @@ def _from_modules(variables: Variables) -> dict[str, Any]:
         serves_localhost = None if variables.read(name) is None else variables.is_on(name)
     return {"layout": variables.read("kube_nat_layout"), "localhost_nodeports": serves_localhost,
             "nodeport_addresses": variables.read("kube_nat_nodeport_addresses"),
-            "iptables": any(name != "nftables" for name in dataplanes), "nftables": "nftables" in dataplanes}
+            "iptables": any(name != "nftables" for name in dataplanes),
+            "nftables": "nftables" in dataplanes or _needs_own_table(variables, has_calico)}
+
+
+def _needs_own_table(variables: Variables, has_calico: bool) -> bool:
+    """Return whether the host has entries for the collection's own table. The kernel loads its modules on demand."""
+    lists = {"entries": EGRESS}
+    if has_calico and variables.is_on("calico_nat_floating_ip", True):
+        lists["mappings"] = "calico_nat_floating_ip_mappings"
+    return any(has_own_entries({option: variables.read(name)})
+               for option, base in lists.items() for name in (base, *parts_of(base, variables.raw)))
 
 
 def file_removal_arguments(variables: Variables) -> dict[str, Any]:
