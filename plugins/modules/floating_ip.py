@@ -62,7 +62,7 @@ options:
       outgoing:
         description:
           - Servers outside the cluster see this address as the source of the pod's connections. This needs the Nodes in
-            O(cluster), or O(pod_networks).
+            O(cluster), or further networks of pods.
         type: bool
         version_added: 0.14.0
       ports:

@@ -57,4 +57,5 @@ def test_the_parameters_that_releases_have_stored_survive_the_conversion():
         options = stored.options_for_rerun(MODULES[stored.module].options)
         assert Configuration.of(stored.module, options, ()).params == stored.params, path
         modules.add(stored.module)
-    assert modules == set(MODULES)
+    # No release has this module yet.
+    assert modules == set(MODULES) - {"egress_nat"}

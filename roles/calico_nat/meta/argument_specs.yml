@@ -155,7 +155,7 @@ argument_specs:
             description:
               - Servers outside the cluster see this address as the source of the
                 pod's connections. This needs the Nodes in O(calico_nat_cluster),
-                or O(calico_nat_pod_networks).
+                or further networks of pods.
             type: bool
           ports:
             description:

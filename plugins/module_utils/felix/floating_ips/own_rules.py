@@ -25,7 +25,7 @@ from .mapping_keys import MappingKeys, PortRange, joined_ports
 from .objects import FloatingIP
 
 #: Before the translations of all other programs. That of the source also comes before ``egress_nat``.
-_DNAT_PRIORITY, _SNAT_PRIORITY, _FORWARD_PRIORITY = -101, 98, -1
+_DNAT_PRIORITY, _SNAT_PRIORITY, _FORWARD_PRIORITY = -101, 88, -1
 _open_ports = re.compile(r"ip6? daddr (\S+) (tcp|udp|sctp) dport \{? ?([0-9, -]+?) ?\}? dnat to ").match
 _outgoing = re.compile(r"ip6? saddr \S+ snat to (\S+)").match
 

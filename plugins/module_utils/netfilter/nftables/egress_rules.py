@@ -19,7 +19,8 @@ from .spelling import address_set
 
 #: In place of an address: the pod's own.
 KEEP = "keep"
-_PRIORITY = 99
+#: kindnet masquerades at priority 90, and all others at 100.
+_PRIORITY = 89
 #: nft refuses longer comments.
 _COMMENT_LENGTH = 128
 _ADDRESSES = r"(\{[^}]*\}|[0-9a-f.:/-]+)"

@@ -4,8 +4,7 @@
 """The collection's own table, for what Felix has no rules for. Pure functions.
 
 Two modules share it. Each owns the chains and sets whose names have its prefix. Their nat chains come before those of
-iptables and of other programs, whose priorities are -100 and 100. The first translation of a connection is final, so no
-rule of another program has to move.
+iptables and of the CNIs. The first translation of a connection is final, so no rule of another program has to move.
 """
 
 from __future__ import annotations
