@@ -15,6 +15,7 @@ from itertools import dropwhile
 from ..finding import BROKEN, DRIFT, WARNING, Code
 from ..messages import one_line
 from ..netfilter.model import IPV4
+from ..netfilter.nftables.own_table import FIP_SNAT
 from ..reconcile.drift import NOT_DELIVERED
 from ..trace.evaluate.connection import Exchange
 from ..trace.evaluate.path import End
@@ -215,7 +216,8 @@ def _is_foreign(view: NodeView, step: Step) -> bool:
 
 def _foreign_source(view: NodeView, branch: Branch, foreign: Sequence[Step]) -> Cause | None:
     """Return a cause if replies go to an address that the node does not have. The network may route it here."""
-    for step in foreign:
+    # A pod that is its own client gets its floating IP, and sends the replies to it through the node.
+    for step in (step for step in foreign if not step.chain.endswith(FIP_SNAT)):
         if step.effect == rules.SNAT and view.rules.routing and not intersect(branch.packets.source, view.rules.local):
             return Cause(UNCERTAIN, f"replies go to {branch.new_source}, which is not an address of the node, and may "
                          "not come back", step, "because of", Status.UNKNOWN, in_reply=True,

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...felix.floating_ips.chains import mappings_in
-from ...felix.names import FIP_DNAT
 from ...finding import BROKEN, WARNING, Code, Finding
+from ...netfilter.nftables.own_table import FIP_DNAT
 from ...node_state.local_pods import absent_pods
 from ...node_state.parts.network import NETWORK
 from ...trace.model.ranges import intersect

@@ -27,6 +27,7 @@ from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
 from ..clients import Client, host_in
 from ..drops import BLOCKED, REPLY_NOT_TRANSLATED
+from ..entry_sources import entry_source_cause
 from ..frontends import OUTSIDE_HOST
 from ..judge import judge
 from ..masquerading import (
@@ -193,9 +194,9 @@ def _source_cause(view: NodeView, branch: Branch) -> Cause:
     if not branch.new_source and network.hiding_cni:
         return Cause(UNCERTAIN, f"{network.hiding_cni.title} may masquerade pods with {network.hiding_cni.hidden_in}, "
                      "which are not evaluated", outcome=Status.UNKNOWN)
-    if lost := unreturned_replies(view, branch):
-        return lost
     outcome = Status.WORKS if _is_routed(view, branch, branch.with_original_source().packets.source) else Status.UNKNOWN
+    if decided := entry_source_cause(view, branch, outcome) or unreturned_replies(view, branch):
+        return decided
     for cni in network.all_cnis:
         if cause := cni.source_cause(view, branch, outcome):
             return cause
@@ -227,7 +228,7 @@ def _leaving_cause(hop: Hop) -> Cause | None:
         return _covering_pool(view, branch) if is_from_pod and not hop.destination_pod else None
     if is_from_pod and (branch.original or hop.intent.frontend_kind == OUTSIDE_HOST):
         return _source_cause(view, branch)
-    return unreturned_replies(view, branch)
+    return entry_source_cause(view, branch, Status.WORKS) or unreturned_replies(view, branch)
 
 
 def _covering_pool(view: NodeView, branch: Branch) -> Cause | None:
@@ -253,6 +254,8 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     view, request = hop.view, hop.exchange.request
     if hop.exchange.works and not request.is_local and not hop.destination_node:
         yield from filter(None, [_leaving_cause(hop)])
+    elif hop.exchange.works:
+        yield from filter(None, [entry_source_cause(view, request.branch, Status.WORKS)])
     for node, address, pod in ((hop.source_node, hop.sent.source, hop.source_pod),
                                (hop.destination_node, request.branch.packets.destination, hop.destination_pod)):
         if pod and node not in ("", view.node_name) and (cause := _unrouted_pod(view.network, address, pod)):

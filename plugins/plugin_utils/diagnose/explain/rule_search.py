@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from ....module_utils.diagnosis.cause import Cause, Status
 from ....module_utils.diagnosis.frontends import FLOATING_IP, HOST_PORT, OUTSIDE_HOST, POD
 from ....module_utils.felix.floating_ips.chains import mappings_in
-from ....module_utils.felix.names import FIP_DNAT
 from ....module_utils.messages import first_names
 from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
+from ....module_utils.netfilter.nftables.own_table import FIP_DNAT
 from ....module_utils.node_state.state import NodeState
 from ....module_utils.reconcile.all_rules import read_all_rules
 from ....module_utils.reconcile.drift import NOT_DELIVERED
@@ -49,7 +49,8 @@ class RuleSearch:
             return
         try:
             models = read_all_rules(state, question.frontend.family, ())[0].models.values()
-            chains = [(name, rules) for model in models for name, rules in model.chains.items() if "cali-" in name]
+            chains = [(name, rules) for model in models for name, rules in model.chains.items()
+                      if "cali-" in name or name == FIP_DNAT]
             follows_objects = bool(question.workloads.by_node and state.programs(FELIX_PROGRAMS))
         except NetfilterError:
             return

@@ -9,7 +9,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import coverage
-from ansible_collections.metal.nodenet.plugins.modules import floating_ip, node_audit, service_loop_block
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.mapping_keys import PortRange
+from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, node_audit, service_loop_block
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.nodes import (
@@ -236,3 +237,48 @@ def test_the_playbook_reads_the_inventory_and_searches_the_rules(routed, tmp_pat
     _map(cluster, "node2", (FLOATING, SERVER))
     run = run_playbook(tmp_path, "metal.nodenet.explain", source=CLIENT).ok()
     assert "Only the rules of node2" in run.flat
+
+
+def _write(cluster, module, **options):
+    result = cluster.nodes["node2"].module(module=module, cluster=str(cluster.write_items()), node_name="node2",
+                                           **options)
+    assert not result.get("failed"), result["msg"]
+
+
+@pytest.mark.parametrize(("address", "server", "far", "neighbour"), [
+    ("192.0.2.25", SERVER, CLIENT, "10.244.1.20"),
+    pytest.param(FLOATING6, SERVER6, CLIENT6, "2001:db8:1::20", marks=pytest.mark.slow)])
+def test_the_keys_of_a_floating_ip_are_explained(routed, address, server, far, neighbour):
+    cluster = routed(ipv6=":" in address)
+    _write(cluster, floating_ip, mappings=[{"external": address, "internal": server, "outgoing": True,
+                                            "announce": ":" not in address, "ports": [8080, "53/udp"]}])
+    host, outside = (f"[{text}]" if ":" in text else text for text in (address, far))
+    for name, source in (("far", far), ("client1", neighbour), ("server2", server)):
+        assert cluster.connects(name, address, 8080), name
+        _expect(_ask(cluster, source, f"{host}:8080", NAMED if name == "client1" else ()), "yes", "chain fip-dnat")
+    _expect(_ask(cluster, server, f"{outside}:443"), "yes", f"the source {address}, as outgoing of that floating IP")
+    restricted = [NAMED[1]._replace(ports=[PortRange("tcp", 8080, 8080)])]
+    for inventory in ((), restricted):
+        _expect(_ask(cluster, far, f"{host}:25", inventory), "no", "has ports: 8080/tcp, 53/udp, so 25/tcp is closed",
+                "port-closed", "add 25/tcp to ports")
+    _expect(_ask(cluster, far, f"{host}:25", NAMED), "no", "although the inventory opens it", "not-delivered")
+    if ":" not in address:
+        cluster.run("node2", f"ip neigh del proxy {address} dev eth0")
+        _expect(_ask(cluster, far, f"{host}:8080"), "unknown", "has announce, but the node does not answer")
+
+
+def test_the_egress_entry_that_gives_the_source_is_named(routed):
+    cluster = routed()
+    cluster.run("node2", """ip addr add 192.0.2.50/24 dev eth0
+        iptables -t nat -A POSTROUTING -s 10.244.0.0/16 ! -d 10.244.0.0/16 -j MASQUERADE""")
+    _write(cluster, egress_nat, entries=[
+        {"from": "shop/mail", "to": [CLIENT, "192.0.2.11"], "address": "192.0.2.50"},
+        {"from": "10.244.0.0/16", "to": [CLIENT], "address": "keep"}])
+    named = "the source 192.0.2.50, as the egress entry for shop/mail asks"
+    _expect(_ask(cluster, "shop/mail", f"{CLIENT}:443"), "yes", named)
+    assert named in _ask(cluster, "shop/mail", "192.0.2.11:443")[1]
+    _expect(_ask(cluster, "shop/mail", "198.51.100.11:443"), "yes", "pod-masqueraded")
+    _expect(_ask(cluster, "10.244.2.20", f"{CLIENT}:443"), "unknown",
+            "keep the pod's address 10.244.2.20, as the egress entry for 10.244.0.0/16 asks")
+    cluster.run("node2", "ip addr del 192.0.2.50/24 dev eth0")
+    _expect(_ask(cluster, "shop/mail", f"{CLIENT}:443"), "unknown", named, "is not an address of the node")

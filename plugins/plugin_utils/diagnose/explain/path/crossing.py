@@ -20,6 +20,7 @@ from .....module_utils.diagnosis.pod_network.peer_route import PeerRoute
 from .....module_utils.diagnosis.view import NodeView
 from .....module_utils.diagnosis.way_back import reply_drop
 from .....module_utils.netfilter.kernel.routes import Link, Neighbour, Route
+from .....module_utils.node_state.parts.announcements import ANNOUNCEMENTS
 from .....module_utils.node_state.parts.wireguard import WIREGUARD_DEVICES, WireguardDevice
 from .....module_utils.trace.model.packets import Branch
 from .....module_utils.trace.model.ranges import only, single
@@ -29,7 +30,8 @@ class NodeEnd(NamedTuple):
     """What is kept of a node to judge the packets between it and others."""
 
     name: str
-    #: Those of its links in both families, and the one that its CNI has published for a NAT gateway.
+    #: Those of its links in both families, those that it announces, and the one that its CNI has published for a NAT
+    #: gateway.
     addresses: frozenset[str]
     macs: frozenset[str]
     is_announced_to_router: bool
@@ -65,6 +67,7 @@ def end_of(view: NodeView) -> NodeEnd | None:
     if view.rules.routing is None:
         return None
     addresses = set(network.links_by_address)
+    addresses.update(announced.address for announced in view.state.read(ANNOUNCEMENTS) if announced.is_complete)
     if network.cni.allows_nat:
         addresses.add(network.published(network.node).address)
     sessions = sessions_of(network)

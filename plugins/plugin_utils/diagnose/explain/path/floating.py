@@ -12,14 +12,21 @@ from .....module_utils.diagnosis.drops import REPLY_NOT_TRANSLATED, drop_of
 from .....module_utils.diagnosis.frontends import FLOATING_IP
 from .....module_utils.diagnosis.intent import endpoint_of
 from .....module_utils.diagnosis.pod_network.evidence import hidden_dataplane
-from .....module_utils.felix.names import FIP_DNAT, FIP_SNAT
+from .....module_utils.felix import names
+from .....module_utils.felix.floating_ips.own_rules import keys_in
+from .....module_utils.finding import NOTE, Code
+from .....module_utils.netfilter.nftables.own_table import FIP_DNAT, FIP_SNAT, announced_in, is_own_table
 from .....module_utils.node_state.inside_pods import INSIDE_PODS
+from .....module_utils.node_state.parts.announcements import ANNOUNCEMENTS
 from .....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from .....module_utils.trace.model.describe import describe_endpoint
-from .....module_utils.trace.model.rules import DNAT
+from .....module_utils.trace.model.rules import DNAT, DROP
 from ..question.floating_ips import MappingOrigin, NodeMapping
 from ..question.question import Question
 from .loops import returns_to_router
+
+PORT_CLOSED = Code("port-closed", NOTE, "only from `explain`: the key `ports` of a floating IP does not have this port",
+                   "If clients should reach it, add it to ports of the mapping, and apply the inventory")
 
 _FIXES = {
     MappingOrigin.INVENTORY: "Check that calico_nat_floating_ip_mappings of this node has the entry, and apply the "
@@ -38,13 +45,31 @@ def floating_ip_cause(question: Question, hop: Hop) -> Cause | None:
     if endpoint_of(hop.view, branch.packets, hop.intent.endpoints or ()):
         return _after_translation(question, mapping, hop) if exchange.works else _own_address(mapping, hop)
     if not branch.original:
-        return _untranslated(question, mapping, hop)
+        return _closed_port(question, mapping, hop) or _untranslated(question, mapping, hop)
     step = exchange.last_step(DNAT)
     if step and step.chain.endswith(FIP_DNAT):
         target = describe_endpoint(hop.view.rules, branch.packets.destination, branch.packets.destination_port)
         return Cause(NOT_DELIVERED, f"the {FLOATING_IP} leads to {target} instead of {mapping.internal}", step,
                      "because of", fix=_FIXES[mapping.origin])
     return None
+
+
+def _closed_port(question: Question, mapping: NodeMapping, hop: Hop) -> Cause | None:
+    """Return a cause if the node drops the request because of the key ``ports``."""
+    step, frontend = hop.exchange.deciding_step if not hop.exchange.works else None, question.frontend
+    if not (step and step.effect == DROP and step.chain == FIP_DNAT and is_own_table(step.table)):
+        return None
+    keys = keys_in(hop.view.state.own_table(frontend.family)).get(frontend.address)
+    if keys is None or keys.ports is None:
+        return None
+    port = f"{frontend.port}/{frontend.protocol}"
+    text = f"the {FLOATING_IP} has ports: {', '.join(ports.text for ports in keys.ports)}, so {port} is closed"
+    is_wanted = mapping.ports is None or any(
+        ports.protocol == frontend.protocol and ports.first <= frontend.port <= ports.last for ports in mapping.ports)
+    if mapping.origin is MappingOrigin.INVENTORY and is_wanted:
+        return Cause(NOT_DELIVERED, f"{text}, although the inventory opens it", step, fix=_FIXES[mapping.origin])
+    return Cause(PORT_CLOSED, text, step, fix=f"If clients should reach it, add {port} to ports of the mapping for "
+                 f"{frontend.address}, and apply the inventory")
 
 
 def _untranslated(question: Question, mapping: NodeMapping, hop: Hop) -> Cause | None:
@@ -79,7 +104,19 @@ def _after_translation(question: Question, mapping: NodeMapping, hop: Hop) -> Ca
         return None
     if hop.exchange.request.is_local or hop.destination_node != view.node_name:
         return None
-    return _absent_pod(question, mapping.internal, hop)
+    return _absent_pod(question, mapping.internal, hop) or _unannounced(question, hop)
+
+
+def _unannounced(question: Question, hop: Hop) -> Cause | None:
+    """Return a cause if the node should answer for the address, and does not. A route can still lead it there."""
+    state, frontend = hop.view.state, question.frontend
+    if hop.source_node or hop.sender or frontend.address not in announced_in(state.own_table(frontend.family)):
+        return None
+    if not state.has(ANNOUNCEMENTS) or any(announced.address == frontend.address and announced.is_complete
+                                           for announced in state.read(ANNOUNCEMENTS)):
+        return None
+    return Cause(NOT_DELIVERED, f"the {FLOATING_IP} has announce, but the node does not answer for it",
+                 outcome=Status.UNKNOWN, fix=_FIXES[MappingOrigin.INVENTORY])
 
 
 def _own_address(mapping: NodeMapping, hop: Hop) -> Cause | None:
@@ -87,8 +124,10 @@ def _own_address(mapping: NodeMapping, hop: Hop) -> Cause | None:
     packets = hop.exchange.request.branch.packets
     if packets.source != packets.destination or drop_of(hop.exchange).code != REPLY_NOT_TRANSLATED:
         return None
+    step = hop.exchange.last_step(DNAT)
+    chain = FIP_SNAT if step and is_own_table(step.table) else names.FIP_SNAT
     return Cause(NOT_MASQUERADED, "the pod gets its own requests with its own address as the source, because no rule "
-                 f"in {FIP_SNAT} translates it", fix=_FIXES[mapping.origin])
+                 f"in {chain} translates it", fix=_FIXES[mapping.origin])
 
 
 def _absent_pod(question: Question, address: str, hop: Hop) -> Cause | None:

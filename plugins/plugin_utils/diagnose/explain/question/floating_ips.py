@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from .....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from .....module_utils.cluster.workloads import Pod
+from .....module_utils.felix.floating_ips.mapping_keys import PortRange
 from .....module_utils.felix.floating_ips.objects import read_endpoints
 from .....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from .....module_utils.kube_proxy.objects.cluster import Node
@@ -38,6 +39,8 @@ class NodeMapping(NamedTuple):
     pod_name: str = ""
     #: The node that has ``internal``; empty until it is looked up.
     pod_node: str = ""
+    #: The key ``ports`` of a mapping in the inventory; None if it has none.
+    ports: Sequence[PortRange] | None = None
 
 
 #: Returns the mappings of an address, besides those in the objects of the cluster.

@@ -49,10 +49,10 @@ def _of_host(address: str, node: str, variables: Variables) -> Iterator[NodeMapp
     entries = _dictionaries(options.get("mappings"))
     for floating in (*read_mappings(entries)[0], *read_endpoints(_dictionaries(options.get("objects")), node)[0]):
         if floating.external.text == address:
-            yield NodeMapping(MappingOrigin.INVENTORY, node, floating.internal.text)
+            yield NodeMapping(MappingOrigin.INVENTORY, node, floating.internal.text, ports=floating.keys.ports)
     for named in named_mappings(entries, []):
         if named.external.text == address:
-            yield NodeMapping(MappingOrigin.INVENTORY, node, "", named.pod)
+            yield NodeMapping(MappingOrigin.INVENTORY, node, "", named.pod, ports=named.keys.ports)
 
 
 def _dictionaries(value: Any) -> list[Any]:
