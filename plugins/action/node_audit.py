@@ -50,6 +50,7 @@ from ..plugin_utils.common.cluster.sources import find_on_controller
 from ..plugin_utils.common.files import once_per_run
 from ..plugin_utils.common.node.mapped_pods import MappedPods
 from ..plugin_utils.common.node.membership import find_candidates
+from ..plugin_utils.common.node.selected_pods import SelectedPods
 from ..plugin_utils.common.report.pending import FINISHED
 from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
 from ..plugin_utils.common.runtime.python import run_on_node
@@ -219,6 +220,8 @@ class ActionModule(ActionBase):
             request.clusters[source.sha256] = read_file(source.path)
             params.update(MappedPods(params, source.path).arguments())
             params["node_candidates"] = self._candidates(source.path, params)
+            names = params["node_candidates"] and [str(params["node_name"]), *params["node_candidates"]]
+            params.update(SelectedPods(params, source.path).arguments(names))
         request.modules[name] = {**params, "cluster": ",".join(paths or ()) or None,
                                  "cluster_sha256": source.sha256 if source else None}
         return source

@@ -23,7 +23,7 @@ from ..reconcile.dataplane import PlanSummary
 from ..reconcile.definition import earlier_runs_on
 from ..reconcile.differences import STALE, Differences
 from ..reconcile.drift import NOT_DELIVERED, RULES_STALE, findings_of
-from ..reconcile.owner import running_owners
+from ..reconcile.owner import processes_of
 from ..reconcile.result import SUMMARY, RunResult
 from .changes import Changes, service_of, services_in
 from .comparison import LEFT_OUT, NO_PROXY, Compared, Comparison
@@ -33,6 +33,7 @@ from .incomplete import audit_incomplete
 from .kept_proxy import PROXY
 from .link_answers import answer_findings
 from .old_export import judge_export
+from .uncompared import uncompared_parts
 from .unmatched import Unmatched, find_unmatched
 from .unused import UNUSED_NOT_COMPARED
 from .window import Window
@@ -132,7 +133,7 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     audits = [_with_effects(audited, comparison, audits, node, comparisons) if comparison is diagnosed else audited
               for comparison, audited in zip(comparisons, audits)]
     audits = [*left_out, *(_with_writer(_with_follower(audited, node), node) for audited in audits)]
-    if audits and (unreported := _unreported(node.warnings, audits)):
+    if audits and (unreported := [*_unreported(node.warnings, audits), *uncompared_parts(node, comparisons)]):
         audits[0] = _with_warnings(audits[0], unreported)
     if not changes.problem or not any(audited.result.changed or audited.result.error or audited.alarms
                                       for audited in audits):
@@ -186,7 +187,7 @@ def _with_writer(audited: ModuleAudit, node: NodeState) -> ModuleAudit:
     if not audited.result.changed or audited.fix_of_drift:
         return audited
     is_proxy = audited.module == KUBE_NAT_CHAINS.name
-    if programs := running_owners(node, is_proxy):
+    if programs := processes_of(audited.module, node)():
         return audited._replace(fix_of_drift=_RESTART.format(programs[0].name))
     if earlier_runs_on(audited.module, node).params:
         # Services lose connections with each change of the cluster, and no review refuses that.

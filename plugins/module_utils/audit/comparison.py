@@ -25,6 +25,7 @@ from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..kube_proxy.other_proxies import other_proxies
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
+from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..node_state.state import NodeState
 from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.context import RunContext
@@ -134,6 +135,8 @@ class Comparison(NamedTuple):
     def _context(self, node: NodeState) -> RunContext:
         if self.module is KUBE_NAT_CHAINS:
             return audit_context(self.params, self.module.tables, node, PROXY_CHAINS)
+        if self.module.name == EGRESS_MODULE:
+            return RunContext(self.params, self.module.tables, node)
         return calico_context(self.params, self.module.tables, node, self.objects or ())
 
     def detect(self, context: RunContext) -> Detection[Any]:
@@ -155,6 +158,12 @@ class Comparison(NamedTuple):
 
     def _compare(self, context: RunContext, changing: Mapping[str, States]) -> Compared:
         node, warnings = context.node, context.warnings
+        if self.module.name == EGRESS_MODULE:
+            # An audit without egress entries loads none of this code.
+            from .egress import compare_egress
+
+            return Compared(compare_egress(self.detect(context), context,
+                                           lambda found: self._run(found, context, changing).result))
         is_managed = bool(earlier_runs_on(self.module.name, node).params)
         if self._is_default_calico and not is_managed and not expects_calico(context):
             warnings.append(CALICO_NOT_FOUND.message(

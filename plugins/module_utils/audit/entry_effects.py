@@ -19,6 +19,7 @@ from ..felix.effects.records import EffectState, EntryEffect, NodeEffects
 from ..felix.effects.warnings import effect_warnings
 from ..felix.floating_ips.chains import mappings_in
 from ..finding import BROKEN, Code, Finding, as_finding
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.result import RunResult
@@ -59,8 +60,8 @@ def effect_findings(node: NodeState, diagnosis: Sequence[Finding], of_floating_i
 
 
 def _may_have_entries(node: NodeState) -> bool:
-    return names.TABLE in node.table_names() or any(has_chains(node, family, _CHAINS_OF_ENTRIES)
-                                                    for family in node.families())
+    return bool({names.TABLE, OWN_TABLE}.intersection(node.table_names())) or any(
+        has_chains(node, family, _CHAINS_OF_ENTRIES) for family in node.families())
 
 
 def _outages(node: NodeState, changes: Sequence[RulesChange], entries: Sequence[EntryEffect],

@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from ..cluster.kinds import describe_missing, missing_kinds
+from ..cluster.lenient import mappings_among
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
 from ..diagnosis.diagnosis import diagnose, node_findings
@@ -21,7 +22,7 @@ from ..diagnosis.summary import Summary
 from ..felix.detect.nftables_mode import configured_mode
 from ..felix.detect.sources import configuration_of
 from ..felix.names import TABLE
-from ..felix.options import CalicoOptions
+from ..felix.options import MAPPING_KEYS, CalicoOptions, FloatingIPOptions
 from ..finding import Finding
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.iptables.ownership import TABLES
@@ -35,6 +36,8 @@ from ..netfilter.errors import BackendError, NetfilterError, SaveFormatError
 from ..netfilter.kernel.backend import merge_backends
 from ..netfilter.kernel.iptables import base_name
 from ..netfilter.model import FAMILIES, IPV4
+from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.rules.save_format import Dump
 from ..netfilter.saved.native_tables import undecoded_chains
 from ..netfilter.saved.tools import NEEDED_TABLES
@@ -67,7 +70,9 @@ def audit_incomplete(comparison: Comparison, node: NodeState,
 
 def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[RunResult, list[Finding]] | None:
     if not isinstance(comparison.params, ProxyParams):
-        reason = _lacking_calico_rules(comparison, node) or _converted_calico_rules(comparison, node)
+        reason = _lacking_own_table(comparison, node)
+        if not reason and isinstance(comparison.params, CalicoOptions):
+            reason = _lacking_calico_rules(comparison, node) or _converted_calico_rules(comparison, node)
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
@@ -93,6 +98,20 @@ def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[R
             findings += _diagnose(params, objects or (), node, ports, cluster, summary)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
     return RunResult(not_compared=". ".join(reasons)), findings
+
+
+def _lacking_own_table(comparison: Comparison, node: NodeState) -> str:
+    """Return a reason if the module needs the collection's own table, and the files may have left it out."""
+    params = comparison.params
+    if isinstance(params, FloatingIPOptions):
+        is_needed = any(mapping.get(key) for mapping in mappings_among(params.mappings) for key in MAPPING_KEYS)
+    else:
+        is_needed = comparison.module.name == EGRESS_MODULE
+    is_partial = isinstance(node, SavedState) and node.has_only_some_nft_tables()
+    if not is_needed or OWN_TABLE in node.table_names() or (node.has(NFT_TABLES) and not is_partial):
+        return ""
+    return (f"the files of this node lack the output of nft list ruleset, which has the table {OWN_TABLE}. "
+            "metal.nodenet.collect saves all that an audit needs")
 
 
 def _lacking_calico_rules(comparison: Comparison, node: NodeState) -> str:

@@ -21,9 +21,9 @@ from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 
 POD_MOVED = Code(
-    "pod-moved", WARNING, "the follower has moved a floating IP with its pod since the Pods were exported or read, so "
-    "its rule is not compared", "Export the cluster again, or repeat an audit that reads it with nodenet_cluster_api",
-    whole_node=True)
+    "pod-moved", WARNING, "the follower has moved a floating IP with its pod since the Pods were exported or read, or "
+    "a pod of an egress entry has ended. Its rule is not compared",
+    "Export the cluster again, or repeat an audit that reads it with nodenet_cluster_api", whole_node=True)
 
 
 def has_working_follower(node: NodeState) -> bool:

@@ -31,6 +31,7 @@ from ..finding import NOTE, Code
 from ..kube_proxy.detect.running import PROXY_ANSWERS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import node_path
+from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..node_state.from_capture import CapturedState, capture
 from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
@@ -176,6 +177,10 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
             from ..audit.expected.clients import note_pods
             note_pods(kernel)
         kernel.facts[FOLLOWER.key] = read_follower(kernel, state_dirs[0] if state_dirs else request.state_dir)
+        if (egress := request.modules.get(EGRESS_MODULE)) and not egress["saves"]:
+            from ..audit.egress import read_egress_pods
+
+            read_egress_pods(kernel, StateDir(node_path(egress["state_dir"])))
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
     if request.health_ports:

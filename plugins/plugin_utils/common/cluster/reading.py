@@ -9,8 +9,9 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from ansible.errors import AnsibleActionFail
+from ansible.errors import AnsibleActionFail, AnsibleError
 
+from ....module_utils.egress.selection import pod_selectors
 from ..runtime.inner_action import load_action
 from ..terminal import show_warning
 from ..variables.blank_variables import blanks_in_cluster
@@ -18,7 +19,7 @@ from ..variables.entry_lists import parts_of
 from ..variables.expect_variables import names_namespace
 from ..variables.host_variables import variables_by_host
 from ..variables.resolver import given_value
-from ..variables.settings import OF_NODE_CLUSTER, Variables, snapshot_options
+from ..variables.settings import EGRESS, OF_NODE_CLUSTER, Variables, snapshot_options
 from .cluster_source import cluster_source
 from .node_cluster import shared_files
 
@@ -50,7 +51,15 @@ def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any
 
 def _needs_pods(of_host: Variables) -> bool:
     return (any(map(of_host.raw.get, (_MAPPINGS, *parts_of(_MAPPINGS, of_host.raw))))
-            or names_namespace(of_host.raw, of_host.get))
+            or names_namespace(of_host.raw, of_host.get) or _has_egress_of_pods(of_host))
+
+
+def _has_egress_of_pods(of_host: Variables) -> bool:
+    try:
+        return any(pod_selectors(of_host.get(name)) for name in (EGRESS, *parts_of(EGRESS, of_host.raw)))
+    except AnsibleError:
+        # The list can need variables that only the task of its host has.
+        return True
 
 
 def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],

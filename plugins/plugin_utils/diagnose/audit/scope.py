@@ -34,7 +34,7 @@ class AuditScope(NamedTuple):
         """Return the scope. ``snapshot``: the result of ``cluster_snapshot``. Raises ``ValueError``."""
         has_calico = bool(snapshot.get("calico"))
         options = {name: audit_options(name, variables) for name in audited_modules(variables, has_calico)}
-        by_default = [name for name in options if name != KUBE_PROXY and variables.get("node_calico_nat") is None]
+        by_default = [name for name in options if name in CALICO_MODULES and variables.get("node_calico_nat") is None]
         if KUBE_PROXY not in options and (snapshot.get("path") or variables.get("node_cluster")):
             values, names = audit_options(KUBE_PROXY, variables)
             # These two are about the collection's own rules.

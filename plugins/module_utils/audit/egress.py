@@ -1,0 +1,179 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares the rules of ``egress_nat``, whose sources are pods that come and go.
+
+The module renders the rules. This file decides which addresses each name of pods has for that:
+
+===================================================  =========================================================
+an address                                           its rule
+===================================================  =========================================================
+of a selected pod that the node shows                must exist
+of a pod that only the follower knows                must exist
+of an exported pod that the follower has dropped     may be missing, because the pod is being deleted
+that another pod has                                 must not exist
+that no pod has                                      may exist, because it translates nothing
+===================================================  =========================================================
+
+Saved files do not show which pod has an address. A difference then counts only if the objects give it to another pod.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from ipaddress import ip_network
+from typing import Any, NamedTuple
+
+from ..agent.lock import locked
+from ..cluster.inside import ClusterAddresses
+from ..cluster.workloads import WORKLOADS
+from ..egress.entries import read_entries
+from ..egress.module import MissingAddressError, pods_of_selectors
+from ..egress.options import EgressOptions
+from ..egress.pods import LOCAL_PODS, RECORD, PodResolver
+from ..egress.selection import SelectedPod, is_selected, pod_selectors
+from ..finding import BROKEN, Code
+from ..messages import first_names
+from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.egress_rules import EgressRule, rules_in
+from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.spelling import networks_in
+from ..netfilter.rules.addresses import family_of
+from ..node_state.part import Part
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection, earlier_runs_on
+from ..reconcile.result import RunResult
+from ..runtime_files import read_runtime_file
+from ..state_dir import StateDir
+from .moved_pods import POD_MOVED, has_working_follower
+
+EGRESS_ADDRESS_LOST = Code(
+    "egress-address-lost", BROKEN, "the node has pods of an egress entry, and lacks the entry's address",
+    "Give the node that address again, or correct the entry in node_egress")
+
+#: Seconds to wait for an update of the follower to end.
+_LOCK_TIME = 10.0
+#: A rule has the addresses of single pods. A larger network is an edit.
+_MOST_ADDRESSES = 4096
+
+
+class PodRecord(NamedTuple):
+    """What the last run or the follower has recorded; see ``egress/pods.py``."""
+
+    pods: Sequence[SelectedPod] = ()
+    bindings: dict[str, int] = {}
+
+
+#: None if the node has no record.
+POD_RECORD: Part[PodRecord | None] = Part(
+    "egress pods", "pods of egress entries", read=None, unknown=None,
+    from_json=lambda fields: PodRecord(list(map(SelectedPod._make, fields[0])), fields[1]) if fields else None)
+
+
+def read_egress_pods(node: NodeState, state_dir: StateDir) -> None:
+    """Read the rules of this node together with its pods, between two updates of the follower.
+
+    Call this before anything else reads rules. The comparison reports an error.
+    """
+    with suppress(NetfilterError), ExitStack() as stack:
+        if has_working_follower(node):
+            with suppress(NetfilterError):
+                stack.enter_context(locked(state_dir, holder=None, wait=_LOCK_TIME))
+        record = read_runtime_file(RECORD)
+        node.facts[POD_RECORD.key] = [record["pods"], record["bindings"]] if record else None
+        for family in node.families():
+            node.own_table(family)
+        node.read(LOCAL_PODS)
+
+
+def compare_egress(detection: Detection[EgressOptions], context: RunContext,
+                   compare: Callable[[Detection[Any]], RunResult]) -> RunResult:
+    """Return the result of ``compare`` for the pods that the node has. Raises what that raises."""
+    options, node = detection.params, context.node
+    if not options.has_desired_state:
+        return compare(detection)
+    rules = [rule for family in context.families() for rule in rules_in(node.own_table(family))]
+    sources = _Sources(options, detection.objects or (), context, rules)
+    context.has_checked_pods = True
+    try:
+        result = compare(replace(detection, params=replace(options, named_pods=sources.named_pods)))
+    except MissingAddressError as error:
+        if node.has(LOCAL_PODS) or any(rule.source_name == error.source for rule in rules):
+            context.warnings.append(EGRESS_ADDRESS_LOST.finding(
+                f"the node lacks the address {error.address} of an egress entry", [error.source], module=EGRESS_MODULE))
+            return RunResult()
+        return RunResult(not_compared=f"the node lacks the address {error.address}, and the saved files do not show "
+                                      f"whether it has pods of {error.source}. metal.nodenet.collect saves that")
+    if not sources.uncompared:
+        return result
+    if node.has(LOCAL_PODS):
+        context.warnings.append(POD_MOVED.finding(
+            "pods of egress entries have ended, or are ending. Not compared", sorted(sources.uncompared)))
+        return result
+    return result._replace(not_compared=(
+        f"the rules and the cluster's objects disagree about the pods at {first_names(sorted(sources.uncompared))}, "
+        "and the saved files do not show which pods the node had. metal.nodenet.collect saves that"))
+
+
+class _Sources:
+    """The addresses of the pods that the entries name. Raises ``NetfilterError`` and ``ValueError``."""
+
+    def __init__(self, options: EgressOptions, objects: Sequence[Any], context: RunContext,
+                 rules: Sequence[EgressRule]) -> None:
+        node = self._node = context.node
+        self._rules, self._inside = rules, ClusterAddresses.of(objects, options.pod_networks)
+        self._record = node.read(POD_RECORD)
+        #: The addresses whose rule, or its absence, is accepted without evidence.
+        self.uncompared: set[str] = set()
+        #: The option of that name, with one item for all pods of a selector.
+        self.named_pods: dict[str, list[SelectedPod]] = {}
+        selected, name = pods_of_selectors(options, objects), options.node_name or ""
+        if not selected:
+            return
+        local = node.read(LOCAL_PODS)
+        self._taken = {address for pod in local or node.read(WORKLOADS).pods for address in pod.addresses}
+        self._taken.update(node.addresses())
+        # Only a pod that no run has seen may be any pod at its address.
+        self._bindings = self._record.bindings if self._record else {}
+        self._bound, self._new = (PodResolver(local, self._inside, self._bindings, may_bind)
+                                  for may_bind in (False, True))
+        self._followed = self._followed_selectors()
+        with_rules = {(entry.source, family) for entry in read_entries(options.entries or (), [])
+                      for family in context.families() if family in entry.families}
+        for selector, pods in selected.items():
+            addresses, uncompared = self._addresses_of(
+                selector, [pod for pod in map(SelectedPod._make, pods) if pod.node == name])
+            self.named_pods[selector] = [SelectedPod(selector, name, sorted(addresses), "")] if addresses else []
+            self.uncompared.update(address for address in uncompared if (selector, family_of(address)) in with_rules)
+
+    def _followed_selectors(self) -> list[str]:
+        if not (self._record and has_working_follower(self._node)):
+            return []
+        return pod_selectors(earlier_runs_on(EGRESS_MODULE, self._node).params.get("entries"))
+
+    def _addresses_of(self, selector: str, exported: Sequence[SelectedPod]) -> tuple[set[str], set[str]]:
+        """Return the addresses that the rules of a selector must have, and its part of ``uncompared``."""
+        written = self._written(selector)
+        if not self._node.has(LOCAL_PODS):
+            expected = {address for pod in exported for address in pod.addresses}
+            accepted = written - (self._taken - expected)
+            return accepted, accepted ^ expected
+        present = self._resolved(exported)
+        unused = {address for address in written - present - self._taken if self._inside.has_pod(address)}
+        if not (self._record and selector in self._followed):
+            return present | unused, unused
+        followed = self._resolved(pod for pod in self._record.pods if is_selected(pod.name, selector))
+        return followed | (present & written) | unused, present - followed - written
+
+    def _resolved(self, pods: Iterable[SelectedPod]) -> set[str]:
+        return {address for pod in pods
+                for address in (self._bound if self._bindings.get(pod.key) else self._new).addresses_of(pod)}
+
+    def _written(self, selector: str) -> set[str]:
+        """Return the sources in the rules of a selector."""
+        networks = (ip_network(text) for rule in self._rules if rule.source_name == selector
+                    for text in networks_in(rule.sources))
+        return {str(address) for network in networks if network.num_addresses <= _MOST_ADDRESSES for address in network}
