@@ -119,6 +119,16 @@
   file: plugins/module_utils/felix/masquerade/chains.py
   old: "if options.nat_outgoing_address and family == IPV4:"
   new: "if False:"
+- what: The CNI masquerades the connections that are to keep their source
+  scenario: egress_nat
+  file: plugins/module_utils/netfilter/nftables/egress_rules.py
+  old: 'words.append(f"snat to {ip} saddr")'
+  new: 'words.append("accept")'
+- what: The last entry that matches decides the source address
+  scenario: egress_nat
+  file: plugins/module_utils/netfilter/nftables/egress_rules.py
+  old: "has_set) for rule in rules)"
+  new: "has_set) for rule in rules[::-1])"
 - what: A node cannot connect to a floating IP
   scenario: floating_ip
   file: plugins/module_utils/felix/floating_ips/chains.py
