@@ -75,6 +75,7 @@ class RunContext:
         self.check_harm: Callable[[RunPlan, RunContext], None] = lambda _plan, _context: None
         #: The module's part in the collection's own table, beside its main dataplane. A module's ``build`` can set it.
         self.companion: Dataplane | None = None
+        self.companion_plans: Sequence[DataplanePlan] = ()
         #: False if the node agent has the objects of an earlier time. The follower sets it for those that it watches.
         self.has_current_objects = applied_backends is None
         #: True if an audit has already compared the option ``named_pods`` with the pods of the node.

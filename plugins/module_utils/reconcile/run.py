@@ -45,6 +45,8 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         if options.state == "gathered":
             own = context.companion.gather(context) if context.companion else {}
             return RunResult(gathered=_joined(dataplane.gather(context), own), timings=context.timer.timings)
+        # The place of a jump can depend on the rules that the companion leaves.
+        context.companion_plans = [context.companion.plan(context)] if context.companion else []
         if context.newer and options.state == "present":
             # This loads both dataplanes.
             from .additions.plan import plan_with_additions
@@ -53,9 +55,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         else:
             plan = dataplane.plan(context)
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
-        plans = [plan] if removal is None else [plan, removal]
-        if context.companion:
-            plans.append(context.companion.plan(context))
+        plans = [plan, *([] if removal is None else [removal]), *context.companion_plans]
         if leaves_rules(plans):
             context.warnings.append(about_others(dataplane.other_programs(), "This run leaves the rules to it"))
             return RunResult(PlanSummary(), timings=context.timer.timings, plans=plans)

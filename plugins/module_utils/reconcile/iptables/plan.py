@@ -56,7 +56,7 @@ class IptablesPlan:
         with self._timer.phase("plan"):
             #: The plan for each family.
             self.changes = [_plan(state, context.warnings) for state in states]
-            self.changes = [self._with_placed_jumps(change) for change in self.changes]
+            self.changes = [self._with_placed_jumps(change, context) for change in self.changes]
             for change in () if self._options.is_audit or self._options.saves else self.changes:
                 _check_readable(change, may_replace=context.applied_backends is not None)
             # This is for those who review a write. Audits and the node agent do not repeat it.
@@ -66,10 +66,13 @@ class IptablesPlan:
         #: The rules at the end of the run. None if they were not read completely.
         self.rules: Sequence[CurrentRules] | None = [one.state.current for one in self.changes]
 
-    def _with_placed_jumps(self, change: PlannedChange) -> PlannedChange:
+    def _with_placed_jumps(self, change: PlannedChange, context: RunContext) -> PlannedChange:
         def rules_after() -> RuleSet:
             rules = read_node_rules(self._node, change.state.desired.family)
-            return self.rules_around(RulesChange(rules, rules)).after
+            whole = RulesChange(rules, rules)
+            for plan in context.companion_plans:
+                whole = plan.rules_around(whole)
+            return self.rules_around(whole).after
 
         desired = self._dataplane.placed(change, rules_after)
         return change if desired is change.state.desired else _plan(change.state._replace(desired=desired), [])
