@@ -17,7 +17,7 @@ from ..trace.evaluate.connection import Exchange, place_of
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import Step
 from ..trace.model.ranges import Ranges, intersect
-from ..trace.model.rules import ACCEPT, DNAT, REJECT, SNAT, UNKNOWN
+from ..trace.model.rules import ACCEPT, DNAT, NOTRACK, REJECT, SNAT, UNKNOWN
 from ..trace.model.values import network_ranges
 
 BY_SERVICE, BY_FLOATING_IP = "the Service", "the floating IP"
@@ -55,7 +55,9 @@ class Reasons:
             if _is_of_proxy(step) and (step.chain.startswith(sign) or step.chain.endswith(sign) or (
                     " " in sign and sign in step.rule)):
                 return reason
-        return self._of_drop(exchange)
+        # The reply to an untracked packet is invalid, and the rule that drops it is not at fault.
+        untracked = _untracked(exchange) if exchange.later else ""
+        return f"{self._of_drop(exchange)}, because {untracked}" if untracked else self._of_drop(exchange)
 
     def _of_drop(self, exchange: Exchange) -> str:
         step, last = exchange.deciding_step, exchange.last
@@ -76,6 +78,8 @@ class Reasons:
         if step := exchange.last_step(SNAT):
             is_of_pool = pool and step.chain.endswith(felix.NAT_OUTGOING)
             return f"masqueraded by {f'the pool {pool}' if is_of_pool else _owner(step)}"
+        if untracked := _untracked(exchange):
+            return f"not masqueraded, because {untracked}"
         if entry := _keeping_entry(exchange):
             return f"not masqueraded: the egress entry for {entry} keeps the client's address"
         if exchange.request.branch.original:
@@ -87,6 +91,12 @@ class Reasons:
         if other := self._entry_with(POOLS, packets.destination):
             return f"not masqueraded: the destination is in the pool {other}"
         return f"not masqueraded, although it comes from the pool {pool}"
+
+
+def _untracked(exchange: Exchange) -> str:
+    """Return which rule keeps the first packet from connection tracking; an empty text if it is tracked."""
+    step = None if exchange.request.branch.is_tracked else exchange.last_step(NOTRACK)
+    return f"{place_of(step)} keeps the connection from being tracked" if step else ""
 
 
 def translator(exchange: Exchange) -> str:

@@ -154,7 +154,7 @@ def server_dropped(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[
 def server_untracked(site: ReadmeSite, _pods: Workloads, number: int) -> Iterator[Outage]:
     """The packets to that server are not tracked, so nothing masquerades them."""
     with _with_rule(site, number, "prerouting priority -300", f"ip daddr {OUTSIDE} tcp dport {SERVER_PORT} notrack"):
-        yield Outage(number, to_outside(number), ("expectation-fails",), "not masqueraded")
+        yield Outage(number, to_outside(number), ("expectation-fails",), "notrack")
 
 
 @contextmanager

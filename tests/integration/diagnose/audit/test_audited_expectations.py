@@ -78,6 +78,12 @@ def test_each_node_that_breaks_an_entry_gets_a_finding_with_its_rule(site):
     assert audited(site, [WEB], hosts=["node3"]).keys() == {("node3", UNKNOWN, "web")}
 
 
+def test_the_finding_names_the_rule_that_keeps_a_connection_from_being_tracked(site):
+    site.hosts["node1"].iptables("-t", "raw", "-A", "PREROUTING", "-d", FAR[4], "-j", "NOTRACK")
+    assert "in chain PREROUTING of table raw keeps the connection from being tracked" in audited(
+        site, [DATABASE])["node1", FAILS, "database"]
+
+
 @pytest.mark.parametrize("site", ["bridge"], indirect=True)
 def test_no_pod_that_has_ended_or_will_come_stands_for_the_pods(site):
     for number in (1, 2, 3):
