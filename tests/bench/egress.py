@@ -115,8 +115,9 @@ class Case:
         if way == "module":
             if self._name != BASE:
                 # The controller looks the pods up, and leaves them out of the cluster file.
-                arguments.update(cluster=str(self._folder / "nodes.json"), remote_src=True, named_pods=selected_pods(
-                    PodDirectory.of(self._pods), pod_selectors(options["entries"]), ["node1"]))
+                own = PodDirectory.of([pod for pod in self._pods if pod["spec"]["nodeName"] == "node1"], has_all=True)
+                arguments.update(cluster=str(self._folder / "nodes.json"), remote_src=True,
+                                 named_pods=selected_pods(own, pod_selectors(options["entries"])))
             path = self._fleet.write("arguments.json", {**arguments, "default_refusal": {}, "_ansible_diff": is_check,
                                                         "_ansible_check_mode": is_check})
             return ["ip", "netns", "exec", self._host.name, sys.executable,
