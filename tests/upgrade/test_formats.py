@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing import
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import Correction
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.inside import ClusterAddresses
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.versions import KindVersions, ObjectVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
@@ -39,6 +40,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Policy,
     Workloads,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.egress.pods import new_record
+from ansible_collections.metal.nodenet.plugins.module_utils.egress.selection import SelectedPod
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
     EntryTargets,
@@ -75,6 +78,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states imp
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
 from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state import HostItem, ItemKind
+from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.end_state import end_state_pins
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import UndoCommand
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import note_outcomes
@@ -135,6 +139,18 @@ def saved_settings(state_dir):
     return json.loads(Path(state_dir.file(*guard.SYSTEM)).read_text())
 
 
+def store_own_entries(host, state_dir):
+    """Store the entries that go beyond Felix, which no recording of a release has."""
+    host.add_interface("eth0", ["192.0.2.11/24"])
+    mapping = {"external": "192.0.2.25", "endpoint": "mail/smtp-0", "announce": True, "outgoing": True, "ports": [25]}
+    options = {"node_name": "node1", "pod_networks": ["10.244.0.0/16"], "remember": True, "state_dir": state_dir}
+    results = [host.module(module=floating_ip, mappings=[mapping], **options,
+                           named_pods={"mail/smtp-0": ["node1", {"ipv4": "10.244.1.25"}, True]}),
+               host.module(module=egress_nat, entries=[{"from": "mail/*", "to": ["192.0.2.1"], "address": "keep"}],
+                           named_pods={"mail/*": [["mail/smtp-0", "node1", ["10.244.1.25"], "uid"]]}, **options)]
+    assert not any(result.get("failed") for result in results), results
+
+
 def current_formats(folder):
     record(folder, lambda fleet, playbook: fleet.run(playbook).ok())
     # Whether a run with changes is cached is not certain.
@@ -144,6 +160,7 @@ def current_formats(folder):
         # Only a run without changes is certain to be cached.
         for _run in range(2):
             one.module(services=[service()], endpoint_slices=[], state_dir=str(folder / "state/other"))
+        store_own_entries(one, str(folder / "state/other"))
     stale = RULES_STALE.finding("stale", ["default/web"], module="kube_nat_chains")
     audit = Audit({"node1": HostFindings("1.36", (stale,))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
@@ -166,6 +183,9 @@ def current_formats(folder):
         **ProxyParams.argument_spec(), **CalicoOptions.argument_spec(),
         "layout": {"choices": ["auto", *PROXY_VERSIONS]}}.items()
         if "choices" in spec and name not in RunOptions.table())
+    found[formats.ROLLBACK_SNAPSHOT.name].update(
+        [*keys(new_record({}, (), {}, ClusterAddresses(), {"ADDRESS": True}), ".pods.record"),
+         f"SelectedPod: {' '.join(SelectedPod._fields)}"])
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0]
                                                 for one in keys({**KEPT_FIELDS, **WORKLOAD_FIELDS}))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
