@@ -20,23 +20,27 @@ Saved files do not show which pod has an address. A difference then counts only 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
 from ipaddress import ip_network
 from typing import Any, NamedTuple
 
+from ..agent.follow.sharing import FollowerState, ask_follower
 from ..agent.lock import locked
 from ..cluster.inside import ClusterAddresses
+from ..cluster.kinds import LOCAL_POD, markers
 from ..cluster.workloads import WORKLOADS
 from ..egress.entries import read_entries
 from ..egress.module import MissingAddressError, pods_of_selectors
 from ..egress.options import EgressOptions
-from ..egress.pods import LOCAL_PODS, RECORD, PodResolver
-from ..egress.selection import SelectedPod, is_selected, pod_selectors
+from ..egress.pods import LOCAL_PODS, PodResolver, read_bindings
+from ..egress.selection import SelectedPod, pod_selectors, selected_pods
+from ..felix.floating_ips.named_pods import followed_pods
 from ..finding import BROKEN, Code
 from ..messages import first_names
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.programs import node_path
 from ..netfilter.nftables.egress_rules import EgressRule, rules_in
 from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.nftables.spelling import networks_in
@@ -44,9 +48,8 @@ from ..netfilter.rules.addresses import family_of
 from ..node_state.part import Part
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
-from ..reconcile.definition import Detection, earlier_runs_on
+from ..reconcile.definition import Detection
 from ..reconcile.result import RunResult
-from ..runtime_files import read_runtime_file
 from ..state_dir import StateDir
 from .moved_pods import POD_MOVED, has_working_follower
 
@@ -60,33 +63,42 @@ _LOCK_TIME = 10.0
 _MOST_ADDRESSES = 4096
 
 
-class PodRecord(NamedTuple):
-    """What the last run or the follower has recorded; see ``egress/pods.py``."""
+class PodEvidence(NamedTuple):
+    """What a node knows about the pods of entries besides the objects of the audit."""
 
-    pods: Sequence[SelectedPod] = ()
-    bindings: dict[str, int] = {}
-
-
-#: None if the node has no record.
-POD_RECORD: Part[PodRecord | None] = Part(
-    "egress pods", "pods of egress entries", read=None, unknown=None,
-    from_json=lambda fields: PodRecord(list(map(SelectedPod._make, fields[0])), fields[1]) if fields else None)
+    #: See ``PodResolver``.
+    bindings: Mapping[str, int] = {}
+    #: The result of ``selected_pods`` for the objects of a follower that watches the Pods.
+    followed: Mapping[str, Sequence[Any]] = {}
 
 
-def read_egress_pods(node: NodeState, state_dir: StateDir) -> None:
+POD_EVIDENCE: Part[PodEvidence] = Part("egress pods", "pods of egress entries", read=None, unknown=[],
+                                       from_json=lambda fields: PodEvidence(*fields))
+
+
+def read_egress_pods(node: NodeState, params: Mapping[str, Any]) -> None:
     """Read the rules of this node together with its pods, between two updates of the follower.
 
-    Call this before anything else reads rules. The comparison reports an error.
+    ``params``: those of the module. Call this before anything else reads rules. The comparison reports an error.
     """
+    selectors, followed = pod_selectors(params["entries"]), {}
     with suppress(NetfilterError), ExitStack() as stack:
-        if has_working_follower(node):
+        if selectors and has_working_follower(node):
             with suppress(NetfilterError):
-                stack.enter_context(locked(state_dir, holder=None, wait=_LOCK_TIME))
-        record = read_runtime_file(RECORD)
-        node.facts[POD_RECORD.key] = [record["pods"], record["bindings"]] if record else None
+                stack.enter_context(locked(StateDir(node_path(params["state_dir"])), holder=None, wait=_LOCK_TIME))
+            followed = _pods_of_follower(selectors)
+        node.facts[POD_EVIDENCE.key] = PodEvidence(read_bindings(), followed)
         for family in node.families():
             node.own_table(family)
-        node.read(LOCAL_PODS)
+        if selectors:
+            node.read(LOCAL_PODS)
+
+
+def _pods_of_follower(selectors: Sequence[str]) -> dict[str, list[SelectedPod]]:
+    answer = ask_follower(EGRESS_MODULE, with_objects=True)
+    pods = (answer.objects or {}).get(LOCAL_POD) if answer.state == FollowerState.CURRENT else None
+    directory = None if pods is None else followed_pods([*pods, *markers([LOCAL_POD])])
+    return {} if directory is None else selected_pods(directory, selectors)
 
 
 def compare_egress(detection: Detection[EgressOptions], context: RunContext,
@@ -125,7 +137,7 @@ class _Sources:
                  rules: Sequence[EgressRule]) -> None:
         node = self._node = context.node
         self._rules, self._inside = rules, ClusterAddresses.of(objects, options.pod_networks)
-        self._record = node.read(POD_RECORD)
+        self._bindings, self._followed = node.read(POD_EVIDENCE)
         #: The addresses whose rule, or its absence, is accepted without evidence.
         self.uncompared: set[str] = set()
         #: The option of that name, with one item for all pods of a selector.
@@ -137,10 +149,8 @@ class _Sources:
         self._taken = {address for pod in local or node.read(WORKLOADS).pods for address in pod.addresses}
         self._taken.update(node.addresses())
         # Only a pod that no run has seen may be any pod at its address.
-        self._bindings = self._record.bindings if self._record else {}
         self._bound, self._new = (PodResolver(local, self._inside, self._bindings, may_bind)
                                   for may_bind in (False, True))
-        self._followed = self._followed_selectors()
         with_rules = {(entry.source, family) for entry in read_entries(options.entries or (), [])
                       for family in context.families() if family in entry.families}
         for selector, pods in selected.items():
@@ -148,11 +158,6 @@ class _Sources:
                 selector, [pod for pod in map(SelectedPod._make, pods) if pod.node == name])
             self.named_pods[selector] = [SelectedPod(selector, name, sorted(addresses), "")] if addresses else []
             self.uncompared.update(address for address in uncompared if (selector, family_of(address)) in with_rules)
-
-    def _followed_selectors(self) -> list[str]:
-        if not (self._record and has_working_follower(self._node)):
-            return []
-        return pod_selectors(earlier_runs_on(EGRESS_MODULE, self._node).params.get("entries"))
 
     def _addresses_of(self, selector: str, exported: Sequence[SelectedPod]) -> tuple[set[str], set[str]]:
         """Return the addresses that the rules of a selector must have, and its part of ``uncompared``."""
@@ -163,9 +168,9 @@ class _Sources:
             return accepted, accepted ^ expected
         present = self._resolved(exported)
         unused = {address for address in written - present - self._taken if self._inside.has_pod(address)}
-        if not (self._record and selector in self._followed):
+        if selector not in self._followed:
             return present | unused, unused
-        followed = self._resolved(pod for pod in self._record.pods if is_selected(pod.name, selector))
+        followed = self._resolved(map(SelectedPod._make, self._followed[selector]))
         return followed | (present & written) | unused, present - followed - written
 
     def _resolved(self, pods: Iterable[SelectedPod]) -> set[str]:

@@ -180,7 +180,7 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
         if (egress := request.modules.get(EGRESS_MODULE)) and not egress["saves"]:
             from ..audit.egress import read_egress_pods
 
-            read_egress_pods(kernel, StateDir(node_path(egress["state_dir"])))
+            read_egress_pods(kernel, egress)
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
     if request.health_ports:

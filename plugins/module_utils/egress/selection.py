@@ -34,11 +34,6 @@ def pod_selectors(entries: object) -> list[str]:
     return list(dict.fromkeys(str(entry["from"]) for entry in mappings_among(entries) if names_pods(entry.get("from"))))
 
 
-def is_selected(name: str, selector: str) -> bool:
-    """Return whether a key ``from`` names the pod NAMESPACE/NAME."""
-    return selector in (name, f"{name.partition('/')[0]}/{ANY_POD}")
-
-
 def selected_pods(directory: PodDirectory, selectors: Iterable[str]) -> dict[str, list[SelectedPod]]:
     """Return the pods of each selector, which is left out if they are unknown."""
     by_namespace: dict[str, list[str]] = {}

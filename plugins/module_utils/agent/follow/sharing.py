@@ -15,6 +15,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from ...netfilter.kernel.programs import node_path
 from ...runtime_files import runtime_path
 from ...text_enum import TextEnum
 
@@ -55,7 +56,7 @@ def ask_follower(module: str, with_objects: bool) -> FollowerAnswer:
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(_TIMEOUT)
-            connection.connect(runtime_path(_SOCKET))
+            connection.connect(node_path(runtime_path(_SOCKET)))
             connection.sendall(json.dumps({"module": module, "with_objects": with_objects}).encode() + b"\n")
             with connection.makefile("rb") as response:
                 fields = json.load(response)

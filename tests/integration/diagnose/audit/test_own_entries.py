@@ -5,16 +5,21 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_audit as command
 from ansible_collections.metal.nodenet.plugins.module_utils.egress.selection import pod_selectors, selected_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import PodDirectory
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.follower import FollowerHealth
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, nftables_readiness, node_audit
 from support.drivers.audits import alarms
 from support.drivers.calico_audits import findings_in, request_for
 from support.drivers.saved_networks import save_network
+from support.fakes.cluster_api import PATHS, TOKEN, api_server, cluster_api
 from support.fakes.programs import running
+from support.harness.fleet import Fleet
+from support.harness.follower import follower, write_options
+from support.networks.addressed_node import BILLING, ENTRY, addressed_node
 from support.networks.tried_site import routed_pod
 from support.networks.tunnel_cluster import HOST_GW
 
@@ -123,21 +128,78 @@ def test_a_node_that_has_lost_the_address_is_broken(site):
     assert site.alarms()["egress-address-lost"] == ["billing/*"]
 
 
+@contextmanager
+def followed(agent, may_read_pods=True):
+    """Yield a node with an egress entry, the API, the follower, and an audit with the Pods of this moment."""
+    certificates = agent.folder.parent / "pki"
+    with addressed_node(agent) as own, cluster_api(agent.node, certificates) as api:
+        items = list(own.objects.values())
+        named = {"named_pods": selected_pods(PodDirectory.of(items, has_all=True), ["billing/*"])}
+        own.run(egress_nat, entries=[ENTRY], **named)
+        request = request_for(items, ["egress_nat"], node_name="node1", state_dir=str(agent.folder), entries=[ENTRY],
+                              **named)
+
+        def audit():
+            response = agent.node.run_module(node_audit, {"request": command.pack(request)})["response"]
+            return alarms(command.unpack(response)["modules"]["egress_nat"])
+
+        api.replace(items)
+        api.errors.update({} if may_read_pods else {"/api/v1/pods": 403})
+        write_options(agent, certificates, sync_period=600)
+        with follower(agent) as program:
+            program.wait_for_update()
+            yield own, api, program, audit
+
+
+def test_pods_come_and_go_on_a_followed_node(nft_agent):
+    with followed(nft_agent) as (own, api, program, audit):
+        for number in range(30, 34):
+            api.put(own.start_pod(f"billing/job-{number}", f"10.244.1.{number}"))
+            assert not audit()
+            own.end_pod(f"billing/job-{number}")
+            api.delete("Pod", "billing", f"job-{number}")
+            assert not audit()
+        api.put(own.start_pod("billing/new", NEW))
+        api.delete("Pod", "billing", "api")
+        program.wait(lambda: NEW in own.tables() and BILLING not in own.tables())
+        assert audit() == {"pod-moved": [BILLING]}
+        own.end_pod("billing/api")
+        assert not audit()
+        own.node.exec("nft", "delete table ip nodenet")
+        assert "missing" in audit()
+
+
 @pytest.mark.slow
-def test_pods_come_and_go_on_a_followed_node(site, monkeypatch):
-    with routed_pod(site.node, NEW):
-        site.write([*site.items, pod("billing/new", NEW)])
-        assert "changed" in site.alarms()
-        monkeypatch.setattr(command, "read_follower", lambda *_arguments: FollowerHealth(replaces_proxy=False))
-        assert not site.alarms()
-    assert not site.alarms()
-    site.write([*site.items[:-1], {**pod("billing/job", CLIENT), "status": {"phase": "Succeeded"}}])
-    assert site.alarms() == {"pod-moved": [CLIENT]}
-    site.write(site.items)
-    # The follower excuses neither a flush nor an entry that it does not have yet.
-    assert "changed" in site.alarms(entries=[{"from": "default/web", "address": OWN}, *ENTRIES])
-    site.nft("delete chain ip nodenet egress")
-    assert "missing" in site.alarms()
+def test_a_follower_that_may_not_read_pods_excuses_nothing(nft_agent):
+    with followed(nft_agent, may_read_pods=False) as (own, _api, _program, audit):
+        own.node.exec("nft", "delete table ip nodenet")
+        assert "missing" in audit()
+
+
+@pytest.mark.slow
+@pytest.mark.play
+@pytest.mark.ci
+def test_collect_reads_the_pods_from_the_api_and_its_archive_shows_them(site):
+    variables = {"node_name": "node1", "nodenet_recheck_delay": 0, "node_families": ["ipv4"],
+                 "node_egress": ENTRIES[:1], "node_egress__others": ENTRIES[1:],
+                 "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}}
+    folder, archive = site.cluster.folder, str(site.cluster.folder / ".nodenet/collected.tar.gz")
+
+    def findings(fleet):
+        return {(finding["module"], finding["code"]) for finding in fleet.read(".nodenet/verify.json")["findings"]
+                if finding["severity"] not in ("note", "info")}
+
+    site.give_address_to(SERVER)
+    expected = {("egress_nat", "changed"), ("", "own-rules-not-compared")}
+    with api_server({}) as api:
+        api.paths = {**PATHS, "/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap")}
+        api.put(*site.items)
+        fleet = Fleet(folder, site.cluster.nodes, nodenet_cluster_api={"host": api.host, "api_key": TOKEN}, **variables)
+        fleet.playbook("collect").ok()
+    assert findings(fleet) == expected
+    fleet = Fleet(folder, site.cluster.nodes, **variables)
+    fleet.playbook("verify", nodenet_saves=archive, nodenet_cluster_file=archive).failed("node1")
+    assert findings(fleet) == expected
 
 
 @pytest.mark.slow
