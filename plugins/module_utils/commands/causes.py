@@ -22,6 +22,8 @@ from ..felix.address_names import POOLS
 from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.egress_rules import rule_in, source_name_of
+from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK, Network
 from ..reconcile.outlook_fields import CausedPart, FoundCauses, FoundUse, PatchCause
@@ -136,7 +138,8 @@ class _Search:
         self.result["edited_entries"] = [[patch.run[0].name, entry] for step in planned for patch in step.patches
                                          if patch.kind in (OBJECTS, UNRECORDED) for entry in step.entries.all]
         only_patch = planned[0].patches[0] if sum(len(step.patches) for step in planned) == 1 else None
-        if only_patch and only_patch.kind in (DRIFT, STATE, OPTION):
+        # The pods that have left an egress entry are no drift, although its last input no longer gives them a rule.
+        if only_patch and only_patch.kind in (DRIFT, STATE, OPTION) and not _may_lose_pods(only_patch):
             self.result["of_all_rows"] = PatchCause(only_patch.kind, only_patch.run[0].name, only_patch.option)
         else:
             self.result["rows"] = self._by_row(rows, first, planned)
@@ -222,8 +225,13 @@ class _Search:
     def _objects(self, patch: Patch, step: _PlannedPatch, row: Row, content: RowContent,
                  change: dict[str, Any]) -> list[str]:
         """Return the Services or entries of a patch that have the addresses of a row."""
+        egress = list(filter(source_name_of, change.get("entries", ())))
+        if _may_lose_pods(patch):
+            return [entry for entry in egress if entry in content.comparison.judge.sources.before.entries]
         if patch.kind not in (OBJECTS, UNRECORDED):
             return []
+        if patch.run[0].name == EGRESS_MODULE:
+            return egress
         if patch.run[0].has_services:
             destinations = union(part.who.packets.destination for part in content.changes)
             return sorted({name for address, name in self._addresses if _overlaps(address, destinations, row.family)})
@@ -233,6 +241,10 @@ class _Search:
             return explaining
         touching = (step.entries.overlapping(end, row.family) for end in (*_ends(row, content), ANY))
         return next(filter(None, touching), [])
+
+
+def _may_lose_pods(patch: Patch) -> bool:
+    return patch.kind == DRIFT and patch.run[0].name == EGRESS_MODULE
 
 
 def _lacks_localnet(network: Network) -> bool:
@@ -270,7 +282,8 @@ def _count_services(items: Sequence[Any]) -> int:
 
 def _changed_entries(before: Sequence[RuleSet], after: Sequence[RuleSet]) -> _Entries:
     old, new = entries_in(before), entries_in(after)
-    return _Entries({entry for kind in new for entry, _value in old[kind].items() ^ new[kind].items()})
+    return _Entries({entry for kind in {*old, *new}
+                     for entry, _value in old.get(kind, {}).items() ^ new.get(kind, {}).items()})
 
 
 def _stray_rules(first: Sequence[RuleSet], planned: Sequence[_PlannedPatch]) -> list[list[str]]:
@@ -279,7 +292,11 @@ def _stray_rules(first: Sequence[RuleSet], planned: Sequence[_PlannedPatch]) -> 
     if not repairs:
         return []
     known = {*_all_rules(repairs[-1].rules), *_all_rules(planned[-1].rules)}
-    return [list(pair) for pair in _all_rules(first) if pair not in known][:_MOST_STRAY_RULES]
+    return [list(pair) for pair in _all_rules(first) if pair not in known and not _comes_with_pods(*pair)][:_MOST_STRAY_RULES]
+
+
+def _comes_with_pods(chain: str, rule: str) -> bool:
+    return chain == EGRESS and (rule.endswith(" return") or rule_in(rule) is not None)
 
 
 def _all_rules(families: Sequence[RuleSet]) -> Iterator[tuple[str, str]]:

@@ -13,7 +13,7 @@ from ..agent.entry_session import run_entry_session
 from ..agent.followed_input import input_for_check, may_be_followed
 from ..agent.session import run_session
 from ..cluster.input import with_one_file
-from ..felix.address_names import shown_entries
+from ..felix.address_names import MAPPING_KEYS, shown_entries, shown_keys
 from ..felix.names import TABLE as CALICO_TABLE
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..reconcile.assumed_state import PlannedState
@@ -84,9 +84,11 @@ def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],
 
 
 def entries_in(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:
-    """Return the value of each floating IP, pool and blocked range, by kind."""
+    """Return the value of each floating IP, pool and blocked range by kind, and the keys of mappings if any are set."""
     entries: dict[str, dict[str, str]] = {}
     for rules in families:
         for kind, values in shown_entries(rules).items():
             entries.setdefault(kind, {}).update(values)
+        if keys := shown_keys(rules):
+            entries.setdefault(MAPPING_KEYS, {}).update(keys)
     return entries

@@ -6,12 +6,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ..cluster.input import with_one_file
+from ..agent.earlier_runs import last_configuration
+from ..agent.last_input import recorded_params
 from ..cluster.lenient import value_at
-from ..felix.address_names import FLOATING_IPS, POOLS
+from ..felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
 from ..felix.floating_ips.link_answers import LINK_ANSWERS
@@ -19,16 +22,20 @@ from ..felix.options import FloatingIPOptions
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
+from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.native_text import table_text
 from ..netfilter.nftables.model import NftTable
+from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.outlook_fields import OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
-from ..reconcile.traffic import ALL_DESTINATIONS, RELEASED, with_surroundings
+from ..reconcile.traffic import ALL_DESTINATIONS, LISTED_EGRESS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
+from ..state_dir import StateDir
+from ..trace.compare.chosen_sources import SourceChoices
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange, TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
@@ -62,7 +69,7 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     changing = [run for run in runs if not edits or run[0].name in edits]
     planned = plan_in_order(whole, runs, [definition.name for definition, _params in changing])
     is_joint = compares_all or len(planned) > 1
-    result = outlook_of(whole, whole.node, None)
+    result = outlook_of(whole, whole.node, None, _last_egress_entries(runs, whole.node))
     if changes := _compared_changes(whole, planned, is_joint, bool(edits)):
         _add_effects(result, whole, changes, changing, compares_all, is_joint, edits, None if is_joint else own_rows)
     entries: dict[str, Any] = {}
@@ -152,10 +159,39 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
         result["nodenet_causes"] = find_causes(whole, runs, edits, rows or described_rows(), lost)
 
 
-def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> OutlookFields:
-    """Return the result for the plans of all modules on a node. ``traffic``: their joint effect, if it is needed."""
+def _last_egress_entries(runs: Sequence[ModuleRun], node: NodeState) -> Mapping[str, str]:
+    """Return the address of each entry of the last run; none if they are unknown."""
+    if LISTED_EGRESS not in node.facts:
+        return {}
+    from ..egress.entries import addresses_by_name, read_entries
+
+    params = next(params for definition, params in runs if definition.name == EGRESS_MODULE)
+    with suppress(NetfilterError, ValueError):
+        last = recorded_params(EGRESS_MODULE) or last_configuration(StateDir(params["state_dir"]), EGRESS_MODULE).params
+        entries = read_entries((last or {}).get("entries") or (), [])
+        return addresses_by_name(entries, params["families"] or node.families())
+    return {}
+
+
+def _egress_entries(whole: JointChange, node: NodeState, last: Mapping[str, str] | None) -> list[dict[str, str]]:
+    """Return the egress entries before and after a run. Rules alone do not show those without pods on the node."""
+    sides = [change.before for change in whole.changes], [change.after for change in whole.changes]
+    before, after = ({choice.entry: choice.address for rules in side for choice in SourceChoices(rules).all
+                      if choice.chain == EGRESS} for side in sides)
+    listed = node.facts.get(LISTED_EGRESS)
+    return [before, after] if listed is None else [{**before, **(listed if last is None else last)}, listed]
+
+
+def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None,
+               last_egress: Mapping[str, str] | None = None) -> OutlookFields:
+    """Return the result for the plans of all modules on a node. ``traffic``: their joint effect, if it is needed.
+
+    ``last_egress``: the egress entries of the last run; None if no list has been edited.
+    """
     before = entries_in(change.before for change in whole.changes)
     after = entries_in(change.after for change in whole.changes)
+    if any(egress := _egress_entries(whole, node, last_egress)):
+        before[EGRESS_ENTRIES], after[EGRESS_ENTRIES] = egress
     has_new_pool = bool(after.get(POOLS, {}).keys() - before.get(POOLS, {}).keys())
     routes = _routes_beside(node, after.get(POOLS, {}))
     has_all_routes = len(routes) <= _MOST_ROUTES

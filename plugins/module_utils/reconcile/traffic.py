@@ -8,15 +8,17 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import working_paths
-from ..netfilter.nftables.model import NftTable
+from ..netfilter.nftables.model import NftChain, NftTable
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
+from ..trace.compare.chosen_sources import changes_choices
 from ..trace.compare.effects import LOSSES
 from ..trace.compare.pools import CALICO_TABLE, Pools
 from ..trace.compare.surroundings import Surroundings
@@ -39,6 +41,8 @@ LAST_RULES = "last rules"
 RELEASED = "released floating IPs"
 #: The fact of a node state that has a function for ``Surroundings.added``. It says of each whether it is ``expected``.
 ADDED_ADDRESSES = "added addresses"
+#: The fact of a node state that has the address of each egress entry of the run, by its name.
+LISTED_EGRESS = "egress entries"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 #: The time limit for reading the tracked connections.
@@ -71,7 +75,10 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
         released=known_pods(family, node.facts.get(RELEASED, ())).pods))
     change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()),
                              other_tables=partial(other_tables, node, change.after),
-                             tracked_hosts=partial(tracked_hosts, change.before) if node.is_live else None)
+                             tracked_hosts=partial(tracked_hosts, change.before) if node.is_live else None,
+                             egress_entries=node.facts.get(LISTED_EGRESS))
+    if changes_choices(change):
+        change = _with_other_masquerading(change)
     if node.facts.get(HAS_PROPOSED_PODS):
         change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):
@@ -95,6 +102,24 @@ def tracked_hosts(rules: RuleSet, addresses: Ranges) -> Ranges:
         if ends and not contains(local, path.client) and not contains(local, path.receiver):
             hosts.update(ends)
     return union(map(single, hosts))
+
+
+def _with_other_masquerading(change: RulesChange) -> RulesChange:
+    """Add the chains in which other tables translate sources. They decide what servers see without an entry."""
+    def is_needed(chain: NftChain) -> bool:
+        return all(line.startswith("type nat hook postrouting ") for line in chain.declaration if " hook " in line)
+
+    tables = {}
+    # The comparison itself says if a table that it needs cannot be read.
+    with suppress(NetfilterError):
+        for name, table in change.other_tables().items():
+            if isinstance(table, NftTable):
+                chains = {key: chain for key, chain in table.chains.items() if is_needed(chain)}
+                tables[name] = table._replace(chains=chains)
+    if not tables:
+        return change
+    before, after = (rules.with_tables({**tables, **rules.tables}) for rules in (change.before, change.after))
+    return change._replace(before=before, after=after)
 
 
 def _with_floating_ips(change: RulesChange, tables: Mapping[str, NftTable]) -> RulesChange:

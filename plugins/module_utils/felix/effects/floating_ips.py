@@ -4,24 +4,27 @@
 """Decides whether the clients of a node's floating IPs reach their pods.
 
 A firewall may admit only some ports and clients. So one connection that works is enough for each kind of client.
+With the key ``ports``, that holds for each listed port, and no other one may be open.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
 from ...node_state.local_pods import absent_pods
 from ...node_state.state import NodeState
+from ...trace.compare.open_ports import OpenPorts
 from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.describe import describe_ports, describe_protocol
 from ...trace.model.packets import Observer
 from ...trace.model.ranges import Ranges, intersect, intervals, subtract, union
 from ...trace.model.values import INTERNET, network_ranges
 from . import reasons
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections
-from .outcomes import GradedWay, WayGrade, answers_by_class, graded_ways
+from .outcomes import GradedWay, WayGrade, answers_by_class, certain_misses, graded_ways
 from .programs import is_of_policy
 from .records import EffectKind, EffectState, EntryEffect
 from .traced_node import TracedNode
@@ -55,9 +58,11 @@ def floating_ip_effects(node: NodeState, traced: TracedNode, entries: CalicoEntr
     before = _reaches(traced, rules.before, old_entries, absent) if old_entries else after
     for external in entries.floating_ips:
         new, old = after[external], before.get(external, {})
-        worst = min((new[client] for client in _CLIENTS if client in new),
-                    key=lambda reach: (reach.state != EffectState.WITHOUT_EFFECT, reach == _REACHED))
+        worst = _worst(new[client] for client in _CLIENTS if client in new)
         moves = {(old[client].state, reach.state) for client, reach in new.items() if client in old}
+        if old_entries and len({side.open_ports.get(network_ranges(external)) for side in (old_entries, entries)}) > 1:
+            # The answers are about other ports. The comparison of traffic has those that close.
+            moves = set()
         is_same = bool(old_entries and old_entries.floating_ips.get(external) == entries.floating_ips[external])
         yield EntryEffect(EffectKind.FLOATING_IP, external, rules.family, worst.state, worst.reason,
                           stops_all_clients=new[ClientKind.OUTSIDE].is_stopped,
@@ -69,23 +74,57 @@ def _reaches(traced: TracedNode, rules: RuleSet, entries: CalicoEntries,
              absent: set[str]) -> Mapping[str, Mapping[ClientKind, _Reach]]:
     """Return the answer for each floating IP and kind of clients."""
     connections = [connection for connection in intended_connections(entries, traced.links)
-                   if connection.aim == Aim.REACHES_POD and connection.client in _CLIENTS and traced.links.to_hosts]
-    by_link: dict[tuple[str, ClientKind], list[_Reach]] = defaultdict(list)
+                   if connection.kind == EffectKind.FLOATING_IP and connection.client in _CLIENTS]
+    if not traced.links.to_hosts:
+        connections = []
+    by_client: dict[tuple[str, ClientKind], list[tuple[IntendedConnection, _Reach]]] = defaultdict(list)
     for connection, reach in answers_by_class(connections, partial(_reach, traced, rules, entries)):
         if reach == _REACHED and entries.floating_ips[connection.entry] in absent:
             reach = _Reach(EffectState.WITHOUT_EFFECT, _NO_POD)
-        by_link[connection.entry, connection.client].append(reach)
+        by_client[connection.entry, connection.client].append((connection, reach))
     answers = {external: {ClientKind.OUTSIDE: _Reach(EffectState.UNKNOWN, _NO_LINKS)}
                for external in entries.floating_ips}
-    for (external, client), reaches in by_link.items():
-        best = min(reaches, key=lambda reach: (reach != _REACHED, reach.state != EffectState.UNKNOWN))
-        answers[external][client] = best._replace(is_stopped=all(reach.is_stopped for reach in reaches))
+    for (external, client), reaches in by_client.items():
+        answers[external][client] = _of_client(reaches)
     return answers
+
+
+def _of_client(reaches: Sequence[tuple[IntendedConnection, _Reach]]) -> _Reach:
+    """Return the worst answer for the ports. An open one needs only one link, and a closed one all."""
+    by_link: dict[OpenPorts, list[_Reach]] = defaultdict(list)
+    for connection, reach in reaches:
+        if connection.aim == Aim.REACHES_POD:
+            by_link[connection.open_ports].append(reach)
+    is_stopped = all(reach.is_stopped for of_port in by_link.values() for reach in of_port)
+    best = [_at_port(ports, min(of_port, key=lambda reach: (reach != _REACHED, reach.state != EffectState.UNKNOWN)))
+            for ports, of_port in by_link.items()]
+    closed = [reach for connection, reach in reaches if connection.aim == Aim.ONLY_OPEN_PORTS]
+    return _worst([*best, *closed])._replace(is_stopped=is_stopped)
+
+
+def _at_port(ports: OpenPorts, reach: _Reach) -> _Reach:
+    if not ports or reach.reason in ("", _NO_POD):
+        return reach
+    protocol, numbers = ports[0]
+    return reach._replace(reason=f"at port {describe_ports(numbers)}/{describe_protocol(protocol)}, {reach.reason}")
+
+
+def _worst(reaches: Iterable[_Reach]) -> _Reach:
+    return min(reaches, key=lambda reach: (reach.state != EffectState.WITHOUT_EFFECT, reach == _REACHED))
+
+
+def _of_closed_ports(ways: list[GradedWay]) -> _Reach:
+    if misses := certain_misses(ways):
+        return _Reach(EffectState.WITHOUT_EFFECT, reasons.of_open_port(misses[0]))
+    unknown = next((way for way in ways if way.grade != WayGrade.HIT), None)
+    return _Reach(EffectState.UNKNOWN, reasons.of_unknown(unknown)) if unknown else _REACHED
 
 
 def _reach(traced: TracedNode, rules: RuleSet, entries: CalicoEntries, connection: IntendedConnection,
            observer: Observer | None) -> _Reach:
     """Return the answer for the clients on one link."""
+    if connection.aim == Aim.ONLY_OPEN_PORTS:
+        return _of_closed_ports(list(graded_ways(traced, rules, connection, observer)))
     ways: list[GradedWay] = []
     for way in graded_ways(traced, rules, connection, observer, with_replies=True):
         if way.grade == WayGrade.HIT and not way.branch.assumptions and _has_clients(traced, entries, [way]):

@@ -12,6 +12,9 @@ pool 10.244.0.0/16, masqueraded    10.244.1.0/24 on cni0  all but the pool gets 
 floating IP 203.0.113.10           all behind eth0        203.0.113.10     reaches its pod 10.244.1.25
 the same                           the other pods on cni0 203.0.113.10     the same
 the same                           10.244.1.25 on cni0    203.0.113.10     the same
+the same, with ``ports``           all behind eth0        its other ports  ends on the node
+the same, with ``outgoing``        10.244.1.25 on cni0    the outside      gets that address
+egress entry                       its pods on cni0       its ``to``       gets or keeps its source
 blocked range 10.96.0.0/12         each link              10.96.0.0/12     ends on the node
 ================================== ====================== ================ ===========================
 """
@@ -23,9 +26,10 @@ from enum import Enum
 from itertools import islice
 from typing import NamedTuple
 
+from ...trace.compare.open_ports import OpenPorts, open_ports_in
 from ...trace.compare.pools import ALL_HOSTS, set_members
 from ...trace.evaluate.rule_set import RuleSet
-from ...trace.model.ranges import ANY, Ranges, interface_names, intersect, subtract, union
+from ...trace.model.ranges import ANY, Ranges, interface_names, intersect, intervals, subtract, union
 from ...trace.model.values import network_ranges, port_range
 from .. import names
 from ..address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS, rules_of_chain, shown_entries
@@ -33,7 +37,7 @@ from ..masquerade.chains import settings_in
 from .records import EffectKind
 
 #: If the rules tell more links of pods apart, as those of Felix do, the first ones stand for all.
-_MOST_POD_LINKS = 4
+MOST_POD_LINKS = 4
 
 
 class Aim(Enum):
@@ -43,6 +47,7 @@ class Aim(Enum):
     KEEPS_SOURCE = "keeps source"
     REACHES_POD = "reaches pod"
     ENDS = "ends"
+    ONLY_OPEN_PORTS = "only open ports"
 
 
 class ClientKind(Enum):
@@ -69,6 +74,8 @@ class IntendedConnection(NamedTuple):
     target: Ranges = ()
     #: The source ports to get; empty for any.
     ports: Ranges = ()
+    #: For a floating IP with ``ports``: those that must reach the pod, or the only ones that may.
+    open_ports: OpenPorts = ()
 
 
 class CalicoEntries(NamedTuple):
@@ -84,6 +91,8 @@ class CalicoEntries(NamedTuple):
     excluded_hosts: Ranges = ()
     #: The options of masquerading, see ``settings_in``.
     settings: Mapping[str, str] = {}
+    #: See ``open_ports_in``.
+    open_ports: Mapping[Ranges, OpenPorts] = {}
 
     @classmethod
     def of(cls, rules: RuleSet) -> CalicoEntries:
@@ -91,7 +100,8 @@ class CalicoEntries(NamedTuple):
         shown, settings = shown_entries(rules), settings_in(rules_of_chain(rules, "nat", names.NAT_OUTGOING))
         return cls({pool: bool(value) for pool, value in shown[POOLS].items()}, shown[FLOATING_IPS],
                    shown[BLOCKED_RANGES], union(set_members([rules], (names.NETWORK_POOLS, names.ALL_POOLS))),
-                   union(set_members([rules], ALL_HOSTS)) if "exclusions" in settings else (), settings)
+                   union(set_members([rules], ALL_HOSTS)) if "exclusions" in settings else (), settings,
+                   open_ports_in(rules))
 
     @property
     def keys(self) -> list[tuple[EffectKind, str]]:
@@ -113,7 +123,7 @@ class NodeLinks(NamedTuple):
     def pods_in(self, addresses: Ranges) -> Iterator[tuple[str, Ranges]]:
         """Yield the first links that have some of the addresses, each with its part of them."""
         parts = ((link, intersect(behind, addresses)) for link, behind in self.to_pods.items())
-        return islice(((link, part) for link, part in parts if part), _MOST_POD_LINKS)
+        return islice(((link, part) for link, part in parts if part), MOST_POD_LINKS)
 
 
 def intended_connections(entries: CalicoEntries, links: NodeLinks) -> list[IntendedConnection]:
@@ -159,9 +169,15 @@ def _of_floating_ips(entries: CalicoEntries, links: NodeLinks) -> Iterator[Inten
     for external, internal in entries.floating_ips.items():
         pod = network_ranges(internal)
         itself = [(ClientKind.ITSELF, link, pod) for link, _pod in links.pods_in(pod)]
-        yield from (IntendedConnection(EffectKind.FLOATING_IP, external, Aim.REACHES_POD, client, link, sources,
-                                       network_ranges(external), pod)
-                    for client, link, sources in (*clients, *itself) if sources)
+        ports = entries.open_ports.get(network_ranges(external), ())
+        for client, link, sources in (own for own in (*clients, *itself) if own[2]):
+            connection = IntendedConnection(EffectKind.FLOATING_IP, external, Aim.REACHES_POD, client, link, sources,
+                                            network_ranges(external), pod)
+            # A firewall can admit one of the listed ports, and stop another.
+            yield from [connection._replace(open_ports=((protocol, numbers),)) for protocol, listed in ports
+                        for numbers in intervals(listed)] or [connection]
+            if ports and client == ClientKind.OUTSIDE:
+                yield connection._replace(aim=Aim.ONLY_OPEN_PORTS, open_ports=ports)
 
 
 def _of_blocked_ranges(entries: CalicoEntries, links: NodeLinks) -> Iterator[IntendedConnection]:

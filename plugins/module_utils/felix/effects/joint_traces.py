@@ -18,6 +18,7 @@ from ...trace.model.ranges import Ranges, RangesIndex, intersect, union
 from ...trace.model.values import network_ranges
 from .intended import Aim, IntendedConnection
 from .outcomes import GradedWay, graded_ways
+from .records import EffectKind
 from .traced_node import TracedNode
 
 
@@ -28,7 +29,7 @@ class JointTraces:
         self._node, self._rules = node, rules
         alike = defaultdict(list)
         for connection in dict.fromkeys(connections):
-            if connection.aim != Aim.REACHES_POD:
+            if connection.kind != EffectKind.FLOATING_IP:
                 alike[_with(connection, _own_field(connection), ())._replace(entry="")].append(connection)
         self._groups = {connection: group for group in alike.values() if group[1:] for connection in group}
         self._ways: dict[IntendedConnection, list[GradedWay] | None] = {}

@@ -16,6 +16,7 @@ from ...messages import one_line
 from ...netfilter.errors import NetfilterError
 from ...node_state.state import NodeState
 from ...reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS
+from ...trace.compare.chosen_sources import SourceChoices
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.connection import with_doubt
 from ...trace.evaluate.rule_set import RuleSet
@@ -30,9 +31,12 @@ from .joint_traces import JointTraces
 from .outcomes import GradedWay, WayGrade, certain_misses
 from .programs import author_of, is_of_policy
 from .records import EffectKind, EffectState, EntryEffect, NodeEffects, PodStop
+from .sources import kind_of, traced_choices
 from .traced_node import TracedNode
 
 _NO_LINKS = "the node has no route on which its packets could leave"
+_WITH_SOURCES = (EffectKind.FLOATING_IP, EffectKind.EGRESS)
+_WORST_FIRST = (EffectState.WITHOUT_EFFECT, EffectState.UNKNOWN, EffectState.IN_EFFECT)
 
 
 class _Side(NamedTuple):
@@ -68,27 +72,52 @@ def effects_of_kind(node: NodeState, rules: Iterable[RuleSet], kind: EffectKind)
 
 def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str],
                only_kind: EffectKind | None = None) -> NodeEffects:
-    entries = CalicoEntries({}, {}, {})
+    entries, choices = CalicoEntries({}, {}, {}), SourceChoices(change.after)
     try:
         entries = CalicoEntries.of(change.after)
-        if not entries.keys:
+        if not (entries.keys or choices.all):
             return NodeEffects()
         traced = TracedNode(node, change, entries, sysctls)
         before = after = _side(traced, traced.rules.after, entries)
         if traced.rules.before is not traced.rules.after:
             before = _side(traced, traced.rules.before, CalicoEntries.of(change.before), after)
-        effects = [] if only_kind == EffectKind.FLOATING_IP else list(_of_networks(traced, before, after))
+        effects = [] if only_kind in _WITH_SOURCES else list(_of_networks(traced, before, after))
         if only_kind in (None, EffectKind.FLOATING_IP):
             effects += floating_ip_effects(node, traced, entries, None if before is after else before.entries)
+        if choices.all and only_kind in (None, *_WITH_SOURCES):
+            effects = _with_sources(effects, traced, choices, after)
         stops = [] if only_kind else list(_pod_stops(traced, after))
         return NodeEffects([_with_gaps(effect, traced) for effect in effects],
                            stops if before is after else list(_pod_stops(traced, before)), stops)
     except NetfilterError as error:
-        return _unknown(entries, change.after.family, one_line(error))
+        return _unknown(entries, choices, change.after.family, one_line(error))
 
 
-def _unknown(entries: CalicoEntries, family: str, reason: str) -> NodeEffects:
-    return NodeEffects([EntryEffect(kind, entry, family, EffectState.UNKNOWN, reason) for kind, entry in entries.keys])
+def _unknown(entries: CalicoEntries, choices: SourceChoices, family: str, reason: str) -> NodeEffects:
+    keys = [*entries.keys, *((EffectKind.EGRESS, choice.entry) for choice in choices.all if choice.source_name)]
+    return NodeEffects([EntryEffect(kind, entry, family, EffectState.UNKNOWN, reason) for kind, entry in keys])
+
+
+def _with_sources(effects: Sequence[EntryEffect], traced: TracedNode, choices: SourceChoices,
+                  side: _Side) -> list[EntryEffect]:
+    """Add the egress entries that have pods on the node. A floating IP gets the worse of its two directions."""
+    egress, outgoing = [], {}
+    for choice, obstacle, ways in traced_choices(traced, choices):
+        effect = EntryEffect(kind_of(choice), choice.entry, side.rules.family, EffectState.UNKNOWN)
+        effect = _judged(effect, ways, traced, side)
+        if obstacle:
+            effect = effect._replace(state=EffectState.WITHOUT_EFFECT, reason=obstacle, is_unused=False)
+        if effect.kind == EffectKind.EGRESS:
+            egress.append(effect)
+        elif not effect.is_unused:
+            outgoing[effect.kind, effect.entry] = effect
+    return [*(_with_outgoing(effect, outgoing.get((effect.kind, effect.entry))) for effect in effects), *egress]
+
+
+def _with_outgoing(effect: EntryEffect, outgoing: EntryEffect | None) -> EntryEffect:
+    if outgoing is None or _WORST_FIRST.index(effect.state) <= _WORST_FIRST.index(outgoing.state):
+        return effect
+    return effect._replace(state=outgoing.state, reason=f"outgoing: {outgoing.reason}")
 
 
 def _side(traced: TracedNode, rules: RuleSet, entries: CalicoEntries, after: _Side | None = None) -> _Side:
@@ -157,7 +186,7 @@ def _of_stopped_pods(effect: EntryEffect, ways: Sequence[GradedWay], entries: Ca
 
 
 def _asks_for_source(effect: EntryEffect, entries: CalicoEntries) -> bool:
-    return effect.kind == EffectKind.POOL and entries.pools[effect.entry]
+    return entries.pools[effect.entry] if effect.kind == EffectKind.POOL else effect.kind in _WITH_SOURCES
 
 
 def _doubt(rules: RuleSet, way: GradedWay) -> str:

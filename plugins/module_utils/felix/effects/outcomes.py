@@ -12,6 +12,7 @@ from itertools import chain
 from typing import NamedTuple, TypeVar
 
 from ...netfilter.nftables.own_table import FIP_DNAT, FIP_SNAT
+from ...trace.compare.open_ports import OpenPorts
 from ...trace.evaluate.address_sets import SetConnector
 from ...trace.evaluate.connection import Exchange, sender
 from ...trace.evaluate.path import NodePath
@@ -22,6 +23,7 @@ from ...trace.model.routing import NO_ROUTE
 from ...trace.model.rules import ACCEPT, UNKNOWN
 from ...trace.model.values import CLIENT_PORTS, protocol_number
 from .intended import Aim, ClientKind, IntendedConnection
+from .records import EffectKind
 from .traced_node import TracedNode
 
 ALL_PORTS = (1, 65536)
@@ -77,12 +79,12 @@ class GradedWay(NamedTuple):
 
 def graded_ways(node: TracedNode, rules: RuleSet, connection: IntendedConnection, observer: Observer | None = None,
                 with_replies: bool = False) -> Iterator[GradedWay]:
-    """Yield the ways of TCP and UDP to all ports. Raises ``NetfilterError``."""
+    """Yield the ways of TCP and UDP to all ports, or to those that the aim is about. Raises ``NetfilterError``."""
     from_node = connection.client == ClientKind.NODE
     sources = sender(rules, connection.destinations) if from_node else connection.sources
-    for protocol in _PROTOCOLS:
+    for protocol, ports in _traced_ports(connection):
         node.check_time()
-        packets = Packets(sources, connection.destinations, protocol, CLIENT_PORTS, ALL_PORTS, state=NEW,
+        packets = Packets(sources, connection.destinations, protocol, CLIENT_PORTS, ports, state=NEW,
                           in_interface=NO_INTERFACE if from_node else interface_names(connection.link))
         for request in NodePath(rules, False).follow(Branch(packets, steps=(), observer=observer), from_node):
             exchanges: Iterable[Exchange] = [Exchange(request)]
@@ -90,7 +92,15 @@ def graded_ways(node: TracedNode, rules: RuleSet, connection: IntendedConnection
                 exchanges = SetConnector(rules, node.rules.outer_links).answer(request, from_node)
             for exchange in exchanges:
                 yield GradedWay(connection, exchange.request.branch.with_original_source().entered,
-                                _grade(node, connection, exchange), exchange)
+                                grade(node, connection, exchange), exchange)
+
+
+def _traced_ports(connection: IntendedConnection) -> OpenPorts:
+    if connection.aim == Aim.REACHES_POD and connection.open_ports:
+        return connection.open_ports
+    listed = dict(connection.open_ports)
+    return tuple((protocol, ports) for protocol in _PROTOCOLS
+                 if (ports := subtract(ALL_PORTS, listed.get(protocol, ()))))
 
 
 def certain_misses(ways: list[GradedWay]) -> list[GradedWay]:
@@ -111,12 +121,15 @@ def masquerading_address(node: TracedNode, branch: Branch) -> Ranges:
     return node.rules.routing.own_address(branch.route or NO_ROUTE, branch.packets.destination)
 
 
-def _grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) -> WayGrade:
+def grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) -> WayGrade:
+    """Return how one way of a connection relates to its aim."""
     branch = exchange.request.branch
     if exchange.last.verdict == UNKNOWN:
         return WayGrade.UNKNOWN
     if connection.aim == Aim.REACHES_POD:
         return _grade_at_pod(node, connection, exchange)
+    if connection.aim == Aim.ONLY_OPEN_PORTS:
+        return WayGrade.MISS if exchange.works else WayGrade.HIT
     if connection.aim == Aim.ENDS and not exchange.works:
         return WayGrade.HIT
     if branch.original or not leaves_node(node, exchange):
@@ -174,11 +187,11 @@ def answers_by_class(connections: Iterable[IntendedConnection],
     #: A class that can have only one pod or one external address is listed under that address.
     classes: dict[object, list[tuple[list[tuple[int, Ranges, bool]], _Answer]]] = defaultdict(list)
     for connection in connections:
-        if connection.aim != Aim.REACHES_POD:
+        if connection.kind != EffectKind.FLOATING_IP:
             yield connection, answer(connection, None)
             continue
         addresses = connection.destinations[0], connection.target[0]
-        origin = connection.client, connection.link
+        origin = connection.client, connection.link, connection.aim, connection.open_ports
         for tests, shared in chain.from_iterable(classes[origin, address] for address in (*addresses, None)):
             if all(contains(values, addresses[position]) == holds for position, values, holds in tests):
                 yield connection, shared

@@ -79,7 +79,10 @@ class JumpPlaces:
 
     @cached_property
     def _entries(self) -> CalicoEntries:
-        return CalicoEntries.of(self._rules)
+        """A floating IP with ``ports`` is not in Felix's chains, so no jump matters to it."""
+        entries = CalicoEntries.of(self._rules)
+        return entries._replace(floating_ips={external: pod for external, pod in entries.floating_ips.items()
+                                              if network_ranges(external) not in entries.open_ports})
 
     def place(self, shared: SharedChain, foreign: Sequence[str], current: int | None, lowest: int) -> Jump:
         """Return the jump to a shared chain with its position. If that cannot be traced, it is Felix's.

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 
 from ...trace.evaluate.connection import Exchange, place_of
 from ...trace.evaluate.rule_set import RuleSet
-from ...trace.model.describe import describe_addresses, describe_ports
+from ...trace.model.describe import describe_addresses, describe_ports, describe_protocol
 from ...trace.model.packets import Step
 from ...trace.model.ranges import contains, subtract, union
 from ...trace.model.routing import NO_ROUTE
@@ -20,6 +20,7 @@ from ..address_names import range_blocked_by
 from .intended import Aim, CalicoEntries, ClientKind
 from .outcomes import ALL_PORTS, GradedWay, WayGrade
 from .programs import author_of
+from .records import EffectKind
 
 
 def of_unknown(way: GradedWay) -> str:
@@ -42,8 +43,11 @@ def of_order(ways: Sequence[GradedWay], describe: Callable[[Sequence[GradedWay]]
               and (step := winning_step(way)) and step.effect in (SNAT, DNAT)]
     if not misses:
         return ""
-    return ("another nat chain has the same priority as Calico's. The newer of both wins, which a reboot can change. "
-            f"If Calico's loses, {describe(misses)}. A chain of your own needs a later priority")
+    connection = misses[0].connection
+    has_all_ports = connection.aim == Aim.REACHES_POD and not connection.open_ports
+    own = "Calico's" if connection.kind == EffectKind.POOL or has_all_ports else "the collection's"
+    return (f"another nat chain has the same priority as {own}. The newer of both wins, which a reboot can change. "
+            f"If {own} loses, {describe(misses)}. A chain of your own needs a later priority")
 
 
 def of_stop(exchange: Exchange, entries: CalicoEntries) -> str:
@@ -70,8 +74,14 @@ def of_floating_ip(way: GradedWay, entries: CalicoEntries) -> str:
     return "its pod is on another node, so clients outside get no replies"
 
 
+def of_open_port(way: GradedWay) -> str:
+    """Return why connections pass at a port that the mapping does not list."""
+    ports = f"{describe_ports(way.packets.destination_port)}/{describe_protocol(way.packets.protocol)}"
+    return f"port {ports} is open, although the key ports lacks it{_because(winning_step(way))}"
+
+
 def of_misses(misses: Sequence[GradedWay], rules: RuleSet) -> str:
-    """Return what happens to the connections of a pool or a blocked range. The rule for the most hosts is named."""
+    """Return what happens to connections that leave the node. The rule for the most hosts is named."""
     internet = address_number(INTERNET[rules.family])
     first = min(misses, key=lambda way: not contains(way.packets.destination, internet))
     step, connection = winning_step(first), first.connection
@@ -95,7 +105,8 @@ def winning_step(way: GradedWay) -> Step | None:
     hook, table, effect = "POSTROUTING", "nat", SNAT
     if connection.aim == Aim.ENDS:
         hook, table, effect = "FORWARD", "filter", ACCEPT
-    elif connection.aim == Aim.REACHES_POD and way.branch.packets.destination != connection.target:
+    elif connection.aim == Aim.ONLY_OPEN_PORTS or (
+            connection.aim == Aim.REACHES_POD and way.branch.packets.destination != connection.target):
         hook, effect = "PREROUTING", DNAT
     rules = [step for step in steps if step.position]
     translating = [step for step in rules if step.effect in (effect, NOTRACK) and effect != ACCEPT]

@@ -24,6 +24,7 @@ class EffectKind(TextEnum):
     POOL = "pool"
     FLOATING_IP = "floating_ip"
     BLOCKED_RANGE = "blocked_range"
+    EGRESS = "egress"
 
 
 class EffectState(TextEnum):
@@ -34,14 +35,15 @@ class EffectState(TextEnum):
     UNKNOWN = "unknown"
 
 
-_TITLES = {EffectKind.POOL: "pool", EffectKind.FLOATING_IP: "floating IP", EffectKind.BLOCKED_RANGE: "blocked range"}
+_TITLES = {EffectKind.POOL: "pool", EffectKind.FLOATING_IP: "floating IP", EffectKind.BLOCKED_RANGE: "blocked range",
+           EffectKind.EGRESS: "egress entry"}
 
 
 class EntryEffect(NamedTuple):
     """The state of one entry on one node, with the rules that a run leaves."""
 
     kind: EffectKind
-    #: The network, or the external address.
+    #: The network, the external address, or the result of ``entry_name`` for an egress entry.
     entry: str
     family: str
     state: EffectState

@@ -7,16 +7,18 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.routes import Route
 from ...netfilter.model import Table
-from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...node_state.parts.network import NETWORK, Network
 from ...node_state.state import NodeState
 from ...reconcile.all_rules import PROXY_TABLE, read_all_rules
 from ...reconcile.family_rules import FamilyRules, outer_links
+from ...trace.compare.chosen_sources import CHOOSING_CHAINS
 from ...trace.compare.surroundings import Surroundings
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.rule_set import RuleSet
@@ -32,6 +34,8 @@ _SERVICE_CHAINS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-PROXY-FIREWA
 _CHAINS_OF_SERVICES = ("KUBE-SV", "KUBE-SEP-", "KUBE-EXT-", "KUBE-FW-", "KUBE-XLB-")
 #: Rules select the links of pods by so many letters, as in ``cali+`` and ``veth+``.
 _PREFIX_LENGTH = 4
+#: An announced floating IP has a route to it.
+_LOOPBACK = "lo"
 _words = re.compile(r"[\w.-]+").findall
 
 
@@ -54,7 +58,12 @@ class TracedNode:
         inner, network = _routes_to_pods(network, family), with_joined_pod_links(node, after)
         self.rules = FamilyRules(node, (before, after), sysctls, list(_future_pods(entries, after, network, inner)), (),
                                  network, with_proxy_table=False)
-        behind = {link: addresses for link, addresses in self.rules.behind.items() if link}
+        before, after = self.rules.before, self.rules.after
+        #: The rules after the run. Those in ``rules`` choose no sources, because that is no fault of other entries.
+        self.with_choices = after
+        self.rules.after = with_choosing_rules(after, {})
+        self.rules.before = self.rules.after if before is after else with_choosing_rules(before, {})
+        behind = {link: addresses for link, addresses in self.rules.behind.items() if link not in ("", _LOOPBACK)}
         self.links = NodeLinks(
             {link: addresses for link, addresses in behind.items() if link not in self.rules.outer_links},
             {link: behind[link] for link in (*self.rules.uplinks, *self.rules.tunnels) if link in behind}, after.local)
@@ -63,6 +72,17 @@ class TracedNode:
         """Raise ``NetfilterError`` if the time limit has ended."""
         if time.monotonic() > self._end:
             raise NetfilterError(f"the traces have reached their time limit of {TIME_LIMIT} seconds")
+
+
+def with_choosing_rules(rules: RuleSet, texts: Mapping[str, Sequence[str]]) -> RuleSet:
+    """Return rules in which the chains that choose sources have these texts, by chain. The other ones are empty."""
+    tables = dict(rules.tables)
+    for name in (OWN_TABLE, f"{NFT_FAMILIES[rules.family]} {OWN_TABLE}"):
+        if isinstance(table := tables.get(name), NftTable):
+            tables[name] = table._replace(chains={
+                key: chain._replace(rules=texts.get(key, ())) if key in CHOOSING_CHAINS else chain
+                for key, chain in table.chains.items()})
+    return rules.with_tables(tables) if any(tables[name] is not rules.tables[name] for name in tables) else rules
 
 
 def with_joined_pod_links(node: NodeState, planned: RuleSet) -> Network:
@@ -90,7 +110,7 @@ def _without_services(rules: RuleSet, keeps_chains: bool) -> RuleSet:
 
 def _leads_to_pods(route: Route, network: Network, outer: set[str]) -> bool:
     return (route.type == UNICAST and route.table == MAIN_TABLE and len(route.interfaces) == 1
-            and route.interfaces[0] in network.links and route.interfaces[0] not in outer)
+            and route.interfaces[0] in network.links and route.interfaces[0] not in (*outer, _LOOPBACK))
 
 
 def _words_in(rules: RuleSet) -> Iterator[str]:

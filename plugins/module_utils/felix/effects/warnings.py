@@ -15,7 +15,8 @@ from .records import EffectState, EntryEffect
 
 WITHOUT_EFFECT = Code(
     "without-effect", WARNING,
-    "the rules of a pool, floating IP or blocked range are present, but packets do not do what it asks for",
+    "the rules of a pool, floating IP, blocked range or egress entry are present, but packets do not do what it asks "
+    "for",
     "Remove the cause that the message names. docs/effects.md says what to switch off for each CNI")
 
 

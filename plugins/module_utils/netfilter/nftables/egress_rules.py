@@ -13,6 +13,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
+from ..model import IPV4
 from .model import NFT_FAMILIES, NftTable
 from .own_table import EGRESS, EGRESS_NODES, base_chain, inner_connections, rules_of, set_of_addresses
 from .spelling import address_set
@@ -64,6 +65,19 @@ def _text(ip: str, rule: EgressRule, has_set: bool) -> str:
         # Without random ports, two pods can get the same one at the same time, and one loses its first packet.
         words.append(f"snat to {rule.address} fully-random" if rule.address else "return")
     return f'{" ".join(words)} comment "{rule.source_name[:_COMMENT_LENGTH]}"'
+
+
+def entry_name(family: str, source_name: str, destinations: Sequence[str] | None) -> str:
+    """Return what reports call an entry in one family, such as ``billing/* (to 198.51.100.10)``."""
+    outside = "the outside" if family == IPV4 else "the outside over IPv6"
+    listed = outside if destinations is None else address_set(destinations).strip("{ }")
+    return f"{source_name[:_COMMENT_LENGTH]} (to {listed})"
+
+
+def source_name_of(name: str) -> str:
+    """Return the key ``from`` in a result of :func:`entry_name`; an empty text for any other name."""
+    source_name, separator, _destinations = name.partition(" (to ")
+    return source_name if separator else ""
 
 
 def rule_in(text: str) -> EgressRule | None:

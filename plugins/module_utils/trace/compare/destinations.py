@@ -16,6 +16,7 @@ from ..model.rules import ACCEPT, UNKNOWN
 from .address_names import AddressName, NameIndex, containing, describe_by_names
 from .difference import TrafficChange
 from .frontends import cluster_ips, service_addresses
+from .open_ports import OpenPorts, has_open_port, open_ports_in
 from .range_hosts import ipvs_addresses, routed_networks, shared_networks
 from .traffic import RulesChange
 
@@ -32,6 +33,8 @@ class Place(NamedTuple):
     wider: Place | None = None
     #: The place as people read it, if ``text`` lists the fragments of a range.
     readable: Place | None = None
+    #: Whether it is a floating IP with ``ports``, in the protocols in which it has no open port.
+    is_of_other_protocols: bool = False
 
 
 def is_translated(change: TrafficChange) -> bool:
@@ -102,6 +105,19 @@ class Destinations:
         return union([rules.addresses.virtual, service_addresses(rules.before), service_addresses(rules.after)])
 
     @cached_property
+    def _open_ports(self) -> list[dict[Ranges, OpenPorts]]:
+        return [open_ports_in(side) for side in (self._rules.before, self._rules.after)]
+
+    def _has_ports(self, addresses: Ranges) -> bool:
+        return any(addresses in side for side in self._open_ports)
+
+    def is_at_closed_ports(self, change: TrafficChange) -> bool:
+        """Return whether a change only concerns the closed ports of a floating IP that comes or goes."""
+        packets = change.who.packets
+        return self._has_ports(packets.destination) and not is_translated(change) and not any(
+            has_open_port(packets, side.get(packets.destination, ())) for side in self._open_ports)
+
+    @cached_property
     def _frontends(self) -> Ranges:
         return union([self.of_services, self.floating_ips])
 
@@ -147,7 +163,7 @@ class Destinations:
             for change in self._by_name(whole):
                 packets = change.who.packets
                 name = containing(packets.destination, self._all_names.touching(packets.destination))
-                if change.rule and not name:
+                if (change.rule and not name) or self._has_ports(packets.destination):
                     yield change, ""
                     continue
                 kept = Packets(source=packets.source, state=packets.state)
@@ -185,7 +201,9 @@ class Destinations:
         if name.is_service_range and _blocks_or_unblocks(change):
             wider = None if text == name.text else self._of_range(name, name.text, True)
             return self._of_range(name, text, bool(whole))._replace(wider=wider)
-        return Place(text, _title(name, text, bool(whole)))
+        is_of_other_protocols = self._has_ports(packets.destination) and packets.protocol != ANY and (
+            only(packets.protocol) is None)
+        return Place(text, _title(name, text, bool(whole)), is_of_other_protocols=is_of_other_protocols)
 
     def without_frontends(self, change: TrafficChange, service: str) -> TrafficChange:
         """Return a change of forwarded traffic without the addresses of Services and floating IPs, for a trace.

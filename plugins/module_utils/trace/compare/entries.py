@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the changed floating IPs, pools and blocked ranges that cause a change of connections."""
+"""Finds the changed floating IPs, pools, blocked ranges and egress entries that cause a change of connections."""
 
 from __future__ import annotations
 
@@ -44,8 +44,7 @@ def explaining_entries(changes: Sequence[TrafficChange], has_service: bool, lost
     if lost:
         ranges = NameIndex(()) if has_service or is_translated(changes[0]) else changed.ranges
         return _of_all([_causes(part, changed.pools, ranges, judge) for part in lost])
-    if OF_SOURCES.issuperset(effects(changes[0].before, changes[0].after)) and (
-            entries := _of_all([_of_new_source(change, changed.pools, changed.floating_ips) for change in changes])):
+    if entries := _of_all([_of_new_source(change, changed, judge) for change in changes]):
         return entries
     return [] if has_service else _having(destinations, changed.ranges)
 
@@ -55,6 +54,8 @@ def _of_all(causes: Sequence[Sequence[str]]) -> list[str]:
 
 
 def _causes(part: Part, pools: NameIndex, ranges: NameIndex, judge: LossJudge) -> list[str]:
+    if part.entry:
+        return [part.entry]
     if part.failure == Failure.STOPPED:
         return _having(part.hosts, ranges)
     if part.failure != Failure.UNMASQUERADED:
@@ -65,15 +66,21 @@ def _causes(part: Part, pools: NameIndex, ranges: NameIndex, judge: LossJudge) -
     return _touching(intersect(part.hosts, judge.pooled), pools)
 
 
-def _of_new_source(change: TrafficChange, pools: NameIndex, floating_ips: NameIndex) -> list[str]:
-    """Return the changed pools that have all clients of a change, or else all its receivers.
+def _of_new_source(change: TrafficChange, changed: ChangedEntries, judge: LossJudge) -> Sequence[str]:
+    """Return the entries that choose the source, or the changed pools that have all clients or else all receivers.
 
     A pod that reaches itself gets its floating IP as the source, so for such connections these are the cause.
     """
+    chosen, pools, floating_ips = judge.chosen_parts(change), changed.pools, changed.floating_ips
+    if not chosen.others:
+        return chosen.entries
+    if not OF_SOURCES.issuperset(effects(change.before, change.after)):
+        return []
     receivers = union(outcome.address or change.who.packets.destination for outcome in change.after)
     if floating_ips.all and is_translated(change) and not subtract(change.who.packets.source, receivers):
         return [name.changed_entry for name in floating_ips.all]
-    return _having(change.who.packets.source, pools) or _having(receivers, pools)
+    of_pools = _having(change.who.packets.source, pools) or _having(receivers, pools)
+    return of_pools and [*of_pools, *chosen.entries]
 
 
 def _having(addresses: Ranges, names: NameIndex) -> list[str]:

@@ -47,6 +47,7 @@ from ...text_enum import TextEnum
 from ..model.ranges import ANY, Ranges, intersect, subtract, union
 from ..model.rules import ACCEPT
 from ..model.values import LOOPBACK
+from .chosen_sources import Connections
 from .claims import is_proxied
 from .classes import Outcome, Shares
 from .destinations import Destinations, is_translated
@@ -55,6 +56,7 @@ from .effects import STOPS, TOLERANCE, result_of
 from .frontends import has_own_rule, has_proxy_rules, node_port_addresses
 from .outcomes import foreign_address
 from .pools import ALL_HOSTS, MASQUERADED_POOLS, Pools, set_members
+from .source_changes import ChosenParts, SourceChanges
 from .traffic import RulesChange
 
 
@@ -76,6 +78,8 @@ class Failure(TextEnum):
     #: A process of the node, a container of another program, a Service or a floating IP has their address and port,
     #: and no longer gets them. See ``host_ports.py``, ``foreign_ports.py`` and ``claims.py``.
     DISPLACED = "displaced"
+    #: They no longer get the source that an entry has chosen. See ``source_changes.py``.
+    OTHER_SOURCE = "other-source"
 
 
 #: With these, requests do not arrive. The others can work if the network has more routes, or if a pod starts.
@@ -94,6 +98,8 @@ class Part(NamedTuple):
     failure: Failure
     #: Whether more of them fail than before.
     is_loss: bool
+    #: For ``OTHER_SOURCE``: the egress entry or the floating IP.
+    entry: str = ""
 
 
 class LossJudge:
@@ -105,17 +111,31 @@ class LossJudge:
         #: The addresses that are no longer masqueraded, and those that are no longer outside the pools.
         self.unmasqueraded = subtract(self._old.masqueraded, self._new.masqueraded)
         self.pooled = subtract(self._new.all, self._old.all)
+        self.sources = SourceChanges(rules)
+
+    def chosen_parts(self, change: TrafficChange) -> ChosenParts:
+        """Divide the connections of a change by whether an entry chooses their source."""
+        connections = Connections(change.who.packets.source, change.who.packets.destination)
+        if is_translated(change) or any(result_of(outcome) in STOPS for outcome in (*change.before, *change.after)):
+            return ChosenParts([connections])
+        return self.sources.divided(connections)
 
     def failing_parts(self, change: TrafficChange, service: str) -> Iterator[Part]:
         """Yield the connections that fail after a change. ``service``: the one that they are about, if any."""
-        packets, is_frontend = change.who.packets, bool(service) or is_translated(change)
-        if self._is_to_left_address(change) or not subtract(packets.destination, self._around.released):
+        if self._is_to_left_address(change) or not subtract(change.who.packets.destination, self._around.released):
             return
+        chosen = self.chosen_parts(change)
+        yield from (Part(*lost, Failure.OTHER_SOURCE, True, entry) for entry, lost in chosen.lost)
+        for connections in chosen.others:
+            yield from self._failing_among(connections, change, service)
+
+    def _failing_among(self, connections: Connections, change: TrafficChange, service: str) -> Iterator[Part]:
+        packets, is_frontend = change.who.packets, bool(service) or is_translated(change)
         # Within each of these parts, all clients and all destinations are treated alike.
-        clients = _divided(packets.source, self._pod_clients, self._old.masqueraded, self._new.masqueraded,
+        clients = _divided(connections.sources, self._pod_clients, self._old.masqueraded, self._new.masqueraded,
                            self._inside)
-        destinations = [packets.destination] if is_frontend else _divided(
-            packets.destination, self._destinations.without_hosts, self._inside)
+        destinations = [connections.destinations] if is_frontend else _divided(
+            connections.destinations, self._destinations.without_hosts, self._inside)
         for sources, addresses in product(clients, destinations):
             path = _Path(sources, addresses, is_frontend, change.from_node, is_proxied(self._rules, packets))
             before, after = (self._failures(shares, path, pools)

@@ -59,7 +59,7 @@ class OtherPrograms:
         rules = self.compared
         try:
             if tables := rules.other_tables():
-                before, after = (side.with_tables({**tables, **side.tables}) for side in (rules.before, rules.after))
+                before, after = (side.with_tables({**side.tables, **tables}) for side in (rules.before, rules.after))
                 return rules._replace(before=before, after=after)
         except NetfilterError as error:
             self._read_error = str(error)

@@ -12,6 +12,7 @@ from functools import cached_property
 
 from ...messages import join_first
 from ...netfilter.errors import NetfilterError
+from ...netfilter.nftables.own_table import FIP_DNAT
 from ..evaluate.connection import place_of
 from ..evaluate.path import trace
 from ..evaluate.rule_set import RuleSet
@@ -72,6 +73,8 @@ class LossReasons:
             return ""
         if step.chain.endswith("cali-cidr-block") and (network := _blocked_range(step.rule)):
             return f"the blocked range {network[1]}"
+        if step.chain == FIP_DNAT:
+            return "the key ports of the floating IP"
         if step.chain == "cluster-ips-check":
             return "kube-proxy's rule for unused cluster IPs and ports"
         return _of_proxy(step.chain, verdict == DROP) or place_of(step)

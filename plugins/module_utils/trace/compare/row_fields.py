@@ -89,11 +89,12 @@ def describe_row(row: Row, content: RowContent, has_chains: bool = True) -> dict
     texts, connections = _texts(readable, content, comparison.destinations.wording)
     key_texts = {name: text for name, text in _texts(row, content, FOR_KEYS)[0].items() if text != texts[name]}
     lost = [part for part, _from_node in content.failing if part.is_loss]
+    # With the key outgoing, a floating IP among these is the source on purpose.
+    entries = explaining_entries(changes, bool(row.service), lost, comparison.changed_entries, comparison.judge)
     optional = {"unused": row.place.is_unused, "floating_ip": content.floating_ip,
                 "only_from_node": all(change.from_node for change in changes),
-                "entries": explaining_entries(changes, bool(row.service), lost, comparison.changed_entries,
-                                              comparison.judge),
-                "foreign_sources": sorted(set(new.foreign_sources()) - set(old.foreign_sources())),
+                "entries": entries,
+                "foreign_sources": sorted({*new.foreign_sources()} - {*old.foreign_sources(), *entries}),
                 "interfaces": row.interfaces, **_frontend(row, comparison, changes), **_failure(content),
                 **_hosts_in_range(content),
                 "reason": _reason(row, content), **content.warning_fields(row.service),
@@ -200,6 +201,8 @@ def _connections(row: Row, content: RowContent, wording: Wording) -> tuple[str, 
         source = f"{senders}, {THIS_NODE}" if from_node else senders
     protocol = describe_protocol(row.protocol)
     protocol = "" if protocol in ("", "tcp") else f"/{protocol}"
+    if row.place.is_of_other_protocols:
+        protocol = " (other protocols)"
     if senders and not (row.service or title):
         everybody = f"{senders} and {THIS_NODE}" if from_node else senders
         listed = everybody if any(part.is_loss and is_node for part, is_node in failing) else senders

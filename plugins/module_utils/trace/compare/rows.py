@@ -253,6 +253,8 @@ def _named(comparison: FamilyComparison) -> Iterator[tuple[TrafficChange, str]]:
         change = change._replace(before=_noticeable(change.before, rules), after=_noticeable(change.after, rules))
         if change.before == change.after or _stays_in_pod(change):
             continue
+        if comparison.destinations.is_at_closed_ports(change) and not displaced_parts(change, rules):
+            continue
         for part, service in names.by_service(_narrowed_to_endpoints(change)):
             # A change of Calico's rules alone has no names of Services.
             service = service or next((taken.service for taken in comparison.taken_frontends(part)), "")

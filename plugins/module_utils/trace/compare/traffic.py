@@ -78,6 +78,8 @@ class RulesChange(NamedTuple):
     other_tables: Callable[[], AnyTables] = dict
     #: Returns those of some addresses with which the node forwards a tracked connection. Raises ``NetfilterError``.
     tracked_hosts: Callable[[Ranges], Ranges] | None = None
+    #: The names of all egress entries after the change, also of those without pods. None if the run has no such list.
+    egress_entries: Collection[str] | None = None
 
 
 class _UnlistedChanges(TypedDict, total=False):

@@ -12,13 +12,16 @@ from itertools import groupby
 
 from ..model.packets import DESTINATION, SOURCE, Branch
 from ..model.ranges import Ranges, RangesIndex, only, union
-from ..model.values import network_ranges
+from ..model.values import address_range, network_ranges
 
 #: Fewer rules in a row are evaluated one by one.
 _SHORTEST_RUN = 16
 #: The first condition of a rule, in both syntaxes. Of source and destination, that is the destination.
 _first_network = re.compile(r"(?:(?:-s \S+ (?=-d))?-([sd])|ip6? ([sd])addr) "
                             r"((?:[\d.]+|[0-9a-f:]+)(?:/[1-9]\d*)?) ").match
+#: The same for an egress entry, which has lists of addresses.
+_lists = re.compile(r"ip6? saddr (\{[^}]*\}|[0-9a-f.:/-]+) (?:ip6? daddr (\{[^}]*\}|[0-9a-f.:/-]+) )?"
+                    r"(?:ip6? daddr != @\S+ )?(?:snat|return)\b").match
 
 
 class _Run:
@@ -68,6 +71,9 @@ def _condition(rule: str) -> tuple[int | None, Ranges]:
     """Return the field and the network with which a rule begins; None if it has another first condition."""
     match = _first_network(rule)
     try:
+        if lists := _lists(rule):
+            texts = (lists[2] or lists[1]).strip("{ }").split(", ")
+            return DESTINATION if lists[2] else SOURCE, union(map(address_range, texts))
         return (SOURCE if "s" in match.group(1, 2) else DESTINATION, network_ranges(match[3])) if match else (None, ())
     except ValueError:
         return None, ()

@@ -5,7 +5,8 @@
 
 A bare name, such as ``shop/web``, and a pattern cover each loss of their subjects. An exact name, such as
 ``shop/web@1a2b3c.4d5e6f``, has one code for each group of lost connections, and covers only those. If the loss is on
-only some of the hosts, it ends with them: ``198.51.100.10@7a8b9c@node1+node2``.
+only some of the hosts, it ends with them: ``198.51.100.10@7a8b9c@node1+node2``. The name of an egress entry is its
+key ``from``.
 """
 
 from __future__ import annotations
@@ -21,13 +22,14 @@ from fnmatch import fnmatchcase
 from ipaddress import ip_network
 from typing import NamedTuple
 
+from ....module_utils.netfilter.nftables.egress_rules import source_name_of
 from ....module_utils.trace.compare.effects import STOPS, Effect
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ...common.report.traffic import Change
 
 _is_name = re.compile(r"[\w./:-]+").fullmatch
 _is_plain = re.compile(r"[\w./:@+-]+").fullmatch
-_exact = re.compile(r"([\w./:-]+)@([0-9a-f]{6}(?:\.[0-9a-f]{6})*)(?:@(.+))?").fullmatch
+_exact = re.compile(r"([\w./:-]+\*?)@([0-9a-f]{6}(?:\.[0-9a-f]{6})*)(?:@(.+))?").fullmatch
 #: Stands for a subject that only a sentence describes.
 _UNNAMED = "connections"
 _ALL_CLIENTS = ""
@@ -121,7 +123,7 @@ class AcceptedNames:
 
 
 def _name_of(subject: str) -> str:
-    return subject if _is_name(subject) else _UNNAMED
+    return subject if _is_name(subject) else source_name_of(subject) or _UNNAMED
 
 
 def _usual_form(name: str) -> str:

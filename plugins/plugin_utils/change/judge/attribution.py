@@ -30,7 +30,7 @@ from ipaddress import ip_network
 from itertools import product
 
 from ....module_utils.commands.patches import DRIFT, OPTION, STATE
-from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.outlook_fields import PatchCause
 from ....module_utils.trace.compare.frontends import FrontendChange
 from ....module_utils.trace.compare.losses import Failure
@@ -61,6 +61,9 @@ class HostCauses:
             return Cause.CLAIM
         if self.only_removes:
             return Cause.REMOVAL
+        if change.failure == Failure.OTHER_SOURCE and not self._edits.removing:
+            # Neither an export nor a repair takes an entry from its list.
+            return Cause.EDIT
         edits = self._edits
         patches = [edits.of_all_rows] if edits.of_all_rows else edits.rows.get(change.key)
         if _is_only_on_localhost(change) and (edits.lacks_localnet or _MODE in edits.options):
@@ -126,7 +129,7 @@ class HostCauses:
             return True
         if self._outlook is None:
             return any(module != KUBE_PROXY for module in self._edits.changing)
-        return any(True for kind in (POOLS, BLOCKED_RANGES) for _change in self._outlook.changes(kind))
+        return any(True for kind in (POOLS, BLOCKED_RANGES, EGRESS_ENTRIES) for _change in self._outlook.changes(kind))
 
     def _of_patch(self, change: Change, patch: PatchCause) -> Cause:
         if patch.kind in (STATE, OPTION):

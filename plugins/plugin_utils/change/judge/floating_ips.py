@@ -11,13 +11,15 @@ from functools import cached_property
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Any, NamedTuple
 
-from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.felix.address_names import FLOATING_IPS, MAPPING_KEYS
+from ....module_utils.felix.floating_ips.mapping_keys import MappingKeys
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.compare.surroundings import PodPlace
 from ...common.cluster.saved_pods import noted_pod_directory
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .evidence import HostEvidence
+from .mapping_keys import KeyChange, joined_keys, key_changes
 
 
 class Obstacle(NamedTuple):
@@ -71,6 +73,30 @@ class FleetFloatingIP:
         self.is_released = bool(self.left) and all(address in self._outlooks[host].released for host in self.left)
         self.joined = [host for host in self.after if host not in self.before]
         self.with_other_pod = [host for host, pod in self.after.items() if self.before.get(host, pod) != pod]
+
+    @cached_property
+    def keys(self) -> MappingKeys:
+        """The keys that it will have."""
+        return joined_keys(self._keys_in(self._outlooks[host].after) for host in self.after)
+
+    @cached_property
+    def with_other_keys(self) -> list[str]:
+        """The hosts on which an edit changes its keys. An announcement also comes and goes with the pod."""
+        return [host for host in {**self.before, **self.after}
+                if self._keys_in(self._outlooks[host].before) != self._keys_in(self._outlooks[host].after)
+                and "floating_ip" not in self._hosts[host].edits.with_same_lists]
+
+    @cached_property
+    def changed_keys(self) -> list[KeyChange]:
+        """The keys that an edit changes, unless the whole floating IP comes or goes."""
+        if not (self.before and self.after and self.with_other_keys):
+            return []
+        old = joined_keys(self._keys_in(self._outlooks[host].before) for host in self.before)
+        return list(key_changes(old, self.keys))
+
+    def _keys_in(self, entries: Mapping[str, Mapping[str, str]]) -> MappingKeys:
+        text = entries.get(MAPPING_KEYS, {}).get(self.address)
+        return MappingKeys.from_text(text) if text else MappingKeys()
 
     @cached_property
     def unchecked(self) -> list[str]:
@@ -132,7 +158,9 @@ class FleetFloatingIP:
 
     @property
     def is_routed(self) -> bool:
-        """Whether an address or a route of some host leads it to a host that will have it."""
+        """Whether an announcement, or an address or a route of some host, leads it to a host that will have it."""
+        if self.keys.announce:
+            return True
         gateways = self._gateways
         return any(self.address in self._outlooks[host].addresses or "" in gateways.get(host, ())
                    or any(not others.isdisjoint(self._outlooks[host].addresses) for others in gateways.values())
@@ -154,7 +182,7 @@ class FleetFloatingIP:
         is_delivered = any(outcome.endpoint for change in changes for outcome in change.after)
         # A process that loses its port is a loss of its own. The connections do reach the pod.
         others = [change for change in changes if change.failure != Failure.DISPLACED
-                  or not any(outcome.endpoint for outcome in change.after)]
+                  or not (change.is_at_added_address or any(outcome.endpoint for outcome in change.after))]
         if is_delivered and not any(change.is_loss for change in others):
             return None
         if any(change.failure for change in others):

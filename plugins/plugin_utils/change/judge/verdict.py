@@ -29,6 +29,7 @@ from functools import cache, cached_property
 from typing import NamedTuple
 
 from ....module_utils.expectations.results import NodePaths
+from ....module_utils.netfilter.nftables.egress_rules import source_name_of
 from ....module_utils.reconcile.node_harm import NodeHarm
 from ....module_utils.reconcile.result import UNKNOWN_LOCKOUT
 from ....module_utils.text_enum import TextEnum
@@ -76,7 +77,7 @@ class Harm(NamedTuple):
     """A loss, something that may hide one, or another effect that a preview refuses."""
 
     risk: Risk
-    #: The Service, floating IP, pool, range or object, as users accept it. A harm without one cannot be accepted.
+    #: The Service, floating IP, pool, range, egress entry or object, as users accept it. A harm without one cannot be accepted.
     subject: str
     #: The values of ``refuse`` that refuse it. Without any, it is refused without a gate.
     refused_by: tuple[str, ...] = (LOSSES,)
@@ -97,6 +98,8 @@ class Harm(NamedTuple):
     lost_effect: MissingEffect | None = None
     #: It decides under the default gate, which only reports a harm without one.
     cause: Cause | None = None
+    #: The key of a mapping whose edit is the loss.
+    mapping_key: str = ""
 
     @property
     def names(self) -> set[str]:
@@ -105,6 +108,8 @@ class Harm(NamedTuple):
             return set()
         if self.remark:
             return {self.subject, self.remark.key.title, self.remark.key.path}
+        if source_name := source_name_of(self.subject):
+            return {self.subject, source_name}
         if "/" in self.subject and any(change.service.startswith(f"{self.subject}:") for change in self.connections):
             return {self.subject, f"Service/{self.subject}"}
         return {self.subject}
@@ -127,7 +132,7 @@ class Harm(NamedTuple):
         """Return what an exact name must cover to accept the harm on a host."""
         if self.connections:
             return {group for change in self.connections for group in lost_groups(change, evidence.node_port_options)}
-        if not self.refused_by:
+        if self.mapping_key or not self.refused_by:
             return {LostGroup(self.reason)}
         if self.of_node and self.of_node.identity:
             return {LostGroup(self.of_node.identity)}
@@ -298,6 +303,8 @@ def _of_floating_ip(floating: FleetFloatingIP, causes: Mapping[str, HostCauses])
     if nodes := floating.displaced_nodes:
         yield Harm(Risk.LOSS, floating.address, hosts=tuple(floating.joined), cause=Cause.CLAIM,
                    reason=f"connections to {compact_hosts(nodes)} at this address get to its pod instead")
+    yield from (Harm(Risk.LOSS, floating.address, reason=change.loss, hosts=tuple(floating.with_other_keys),
+                     cause=Cause.EDIT, mapping_key=change.key) for change in floating.changed_keys if change.loss)
     for host in floating.losing_pod:
         yield Harm(Risk.LOSS, floating.address, reason=f"no pod has the address {floating.after[host]}", hosts=(host,),
                    cause=causes[host].of_floating_ip(floating.address))

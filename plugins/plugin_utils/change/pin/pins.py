@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ....module_utils.commands.arguments import ARGUMENTS
-from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
 from ...common.variables.protections import protects_less
 from ...common.variables.settings import KUBE_PROXY, Options, role_variables
@@ -24,7 +24,7 @@ from .window_settings import STORAGE, WindowSettings
 
 #: The kind of entries that each module has in an outlook, and what messages call one.
 _ENTRIES = {"floating_ip": (FLOATING_IPS, "floating IP"), "calico_masq": (POOLS, "pool"),
-            "service_loop_block": (BLOCKED_RANGES, "blocked range")}
+            "service_loop_block": (BLOCKED_RANGES, "blocked range"), "egress_nat": (EGRESS_ENTRIES, "egress entry")}
 _LONGEST_VALUE = 60
 _DIGEST = "sha256 "
 

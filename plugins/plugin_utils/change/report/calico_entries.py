@@ -1,14 +1,14 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The entries of the summary for floating IPs, pools and blocked ranges."""
+"""The entries of the summary for floating IPs, pools, blocked ranges and egress entries."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ....module_utils.felix.address_names import FLOATING_IPS, MASQUERADED, POOLS
+from ....module_utils.felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, MASQUERADED, POOLS
 from ....module_utils.trace.compare.effects import STOPS, Effect
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.model.ranges import subtract, union
@@ -17,6 +17,7 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ..judge.evidence import Outlook
 from ..judge.floating_ips import FleetFloatingIP
+from ..judge.mapping_keys import OUTGOING, PORTS, KeyChange, key_effects
 from ..judge.verdict import Risk, Verdict
 from .causes import WITHOUT_PODS, CausedChange, Edit, endpoint_addresses
 from .change_warnings import lift_warnings, warnings_of
@@ -25,6 +26,8 @@ from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
 _LATE = ("a play removes it before its new node is checked. To move it without a loss, check all hosts in a first play "
          "with tasks_from: review")
+#: The detail of an egress entry that has not been edited.
+OTHER_PODS = "other pods, or another place in the list"
 _CLIENTS = {"pods": "pods", "outside": "clients outside"}
 _STOPPED = {"drop": "dropped", "reject": "rejected"}
 
@@ -35,14 +38,57 @@ def floating_ip_entry(floating: FleetFloatingIP, verdict: Verdict, rows: Sequenc
     sign, detail, shows_hosts = _movement(floating)
     warning = _floating_ip_warning(floating)
     reasons = [harm.reason for harm in verdict.harms_of([floating.address], hosts)
-               if harm.risk == Risk.LOSS and not harm.connections]
-    effects = [effect._replace(text=effect.text.removeprefix(f"floating IP {floating.address}: "))
-               for effect in effect_lines([row for row in rows if row.change.is_loss], hosts)]
-    return Entry(EntryKind.FLOATING_IP, f"floating IP {floating.address}", hosts, detail, sign,
-                 effects or [EffectLine(reason, True) for reason in dict.fromkeys(reasons) if reason not in warning],
+               if harm.risk == Risk.LOSS and not harm.connections and not harm.mapping_key]
+    effects = _lost_lines(floating, rows, hosts)
+    effects = effects or [EffectLine(reason, True) for reason in dict.fromkeys(reasons) if reason not in warning]
+    if not floating.before:
+        effects += map(EffectLine, key_effects(floating.keys))
+    return Entry(EntryKind.FLOATING_IP, f"floating IP {floating.address}", hosts, detail, sign, effects,
                  [warning] if warning else [], bool(reasons), [floating.address], [floating.address],
                  shows_hosts=shows_hosts, is_faulty=_cannot_work(floating),
                  pods=[] if floating.with_other_pod else list(map(floating.pod_on, floating.joined)))
+
+
+def _lost_lines(floating: FleetFloatingIP, rows: Iterable[CausedChange], hosts: Sequence[str]) -> list[EffectLine]:
+    return [effect._replace(text=effect.text.removeprefix(f"floating IP {floating.address}: "))
+            for effect in effect_lines([row for row in rows if row.change.is_loss], hosts)]
+
+
+def key_of(floating: FleetFloatingIP, row: CausedChange) -> str:
+    """Return the changed key of a mapping that explains a change of its connections; usually an empty text."""
+    change = row.change
+    key = PORTS if change.floating_ip else OUTGOING
+    is_explained = not change.is_loss or change.failure in (Failure.STOPPED, Failure.OTHER_SOURCE)
+    has_key = any(own.key == key for own in floating.changed_keys)
+    return key if is_explained and has_key and row.host in floating.before and row.host in floating.after else ""
+
+
+def key_entry(floating: FleetFloatingIP, change: KeyChange) -> Entry:
+    """Return the entry for one key of a floating IP."""
+    effects = [EffectLine(text, is_loss) for text, is_loss in ((change.loss, True), (change.gain, False)) if text]
+    return Entry(EntryKind.FLOATING_IP, f"floating IP {floating.address}", floating.with_other_keys,
+                 f"{change.key} {change.old} → {change.new}", CHANGED, effects, is_loss=bool(change.loss),
+                 names=[floating.address], subjects=[floating.address])
+
+
+def egress_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[CausedChange]) -> Entry:
+    """Return the entry for an egress entry. ``outlooks``: those of the hosts with this edit. Each has its address."""
+    hosts = list(outlooks)
+    values = {host: [side.get(EGRESS_ENTRIES, {}).get(edit.name, "") for side in (outlook.before, outlook.after)]
+              for host, outlook in outlooks.items()}
+    old, new = ({host: pair[side] for host, pair in values.items() if pair[side]} for side in (0, 1))
+    sign, detail = CHANGED, f"{_addresses(old, hosts)} → {_addresses(new, hosts)}"
+    if old == new:
+        detail = OTHER_PODS
+    elif not (old and new):
+        sign, detail = ADDED if new else REMOVED, _addresses(old or new, hosts)
+    return Entry(edit.kind, edit.title, hosts, detail, sign, effect_lines(rows, hosts),
+                 list(warnings_of([row.change for row in rows])), names=[edit.name], subjects=[edit.name])
+
+
+def _addresses(by_host: Mapping[str, str], hosts: Sequence[str]) -> str:
+    is_equal = len(by_host) == len(hosts) and len(set(by_host.values())) == 1
+    return by_host[hosts[0]] if is_equal else _by_value(by_host)
 
 
 def _cannot_work(floating: FleetFloatingIP) -> bool:

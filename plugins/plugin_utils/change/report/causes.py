@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
 from ....module_utils.commands.patches import DRIFT, OPTION, STATE, UNRECORDED
-from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, MAPPING_KEYS, POOLS
 from ....module_utils.felix.effects.records import EffectKind, EntryEffect
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
 from ....module_utils.reconcile.outlook_fields import FoundCauses, FoundUse, PatchCause
@@ -32,7 +32,7 @@ from .entries import EntryKind
 
 #: The kind in an outlook, and the module.
 _ENTRIES = {EntryKind.FLOATING_IP: (FLOATING_IPS, "floating_ip"), EntryKind.POOL: (POOLS, "calico_masq"),
-            EntryKind.RANGE: (BLOCKED_RANGES, "service_loop_block")}
+            EntryKind.RANGE: (BLOCKED_RANGES, "service_loop_block"), EntryKind.EGRESS: (EGRESS_ENTRIES, "egress_nat")}
 _OF_RANGES = {*STOPS, Effect.UNBLOCKED, Effect.REFUSED, Effect.DELIVERED}
 #: The options that select the addresses with node ports.
 _OF_NODE_PORTS = (("kube_nat_chains", "nodeport_addresses"), ("kube_nat_chains", "mode"))
@@ -109,19 +109,26 @@ class HostEdits:
         self._takes_effect = _gained_pools(effects) if moves_jump else {}
         #: The new pools whose pods another program masquerades already.
         self.redundant_pools = {effect.entry for effect in effects if effect.done_by}
+        self._egress = outlook.after.get(EGRESS_ENTRIES, {}) if outlook else {}
         if outlook:
             self._add_entries(outlook)
+            self._add_keys(outlook)
 
     def _add_entries(self, outlook: Outlook) -> None:
         for kind, (key, module_name) in _ENTRIES.items():
             for name, old, new in outlook.changes(key):
                 if self._is_edited(module_name, name, None not in (old, new)):
-                    edit = Edit(kind, name) if kind == EntryKind.FLOATING_IP else Edit(kind, name, old, new)
+                    edit = Edit(kind, name, old, new) if kind in (EntryKind.POOL, EntryKind.RANGE) else Edit(kind, name)
                     if kind == EntryKind.POOL and name in self._search.get("balancer_pools", ()):
                         edit = edit._replace(detail=WITHOUT_PODS)
                     self._entries.setdefault(name, []).append(edit)
                 else:
                     self.unedited.add((kind, name))
+
+    def _add_keys(self, outlook: Outlook) -> None:
+        for name, _old, _new in outlook.changes(MAPPING_KEYS):
+            if name not in self._entries and self._is_edited("floating_ip", name, True):
+                self._entries[name] = [Edit(EntryKind.FLOATING_IP, name)]
 
     @property
     def is_cut_short(self) -> bool:
@@ -183,7 +190,8 @@ class HostEdits:
         if has_other_value and module == "service_loop_block" and (module, "action") in self._options:
             # The action is the only value of a range.
             return False
-        return [module, entry] in self._search.get("edited_entries", [[module, entry]])
+        # The outlook has the egress entries of the lists, and not only those with rules.
+        return module == "egress_nat" or [module, entry] in self._search.get("edited_entries", [[module, entry]])
 
     def _caused_by(self, change: Change, causes: Sequence[PatchCause]) -> list[tuple[Edit, str]]:
         edits = list(dict.fromkeys(edit for cause in causes for edit in self._edits_of(change, *cause)))
@@ -202,6 +210,8 @@ class HostEdits:
         """Return the edits for a cause that the node has found."""
         if self._is_of_moved_jump(change, kind, name):
             return [self._takes_effect[change.family]]
+        if name in self._egress:
+            return [Edit(EntryKind.EGRESS, name)]
         if kind == DRIFT:
             return [_DRIFT]
         if kind in (OPTION, STATE):
@@ -237,7 +247,7 @@ class HostEdits:
         return sorted(had ^ has or had, key=lambda edit: edit.name)
 
     def _entry_edits(self, change: Change, name: str) -> list[Edit]:
-        edits = self._entries.get(name, [])
+        edits = [Edit(EntryKind.EGRESS, name)] if name in self._egress else self._entries.get(name, [])
         if len(edits) < 2:
             return edits
         # A pool and a range can have the same network.

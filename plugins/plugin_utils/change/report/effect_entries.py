@@ -27,7 +27,8 @@ def title_of(effects: Sequence[EntryEffect]) -> str:
     """Return the name of some entries of one kind, such as ``pools 10.244.0.0/16, 10.245.0.0/16``."""
     names = list(dict.fromkeys(effect.entry for effect in effects))
     kind = effects[0].title.removesuffix(f" {names[0]}")
-    return f"{kind}{'s' if names[1:] else ''} {first_of(names)}"
+    plural = f"{kind[:-1]}ies" if kind.endswith("y") else f"{kind}s"
+    return f"{plural if names[1:] else kind} {first_of(names)}"
 
 
 def lost_effect_entries(harms: Iterable[Harm]) -> Iterator[Entry]:

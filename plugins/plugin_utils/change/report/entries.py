@@ -27,6 +27,7 @@ class EntryKind(TextEnum):
     FLOATING_IP = "floating IP"
     POOL = "pool"
     RANGE = "blocked range"
+    EGRESS = "egress entry"
     SERVICE = "Service"
     #: Any other object.
     OBJECT = "object"

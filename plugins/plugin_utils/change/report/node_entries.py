@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.origin import Origin
 from ....module_utils.trace.compare.effects import Effect
 from ....module_utils.trace.compare.losses import Failure
@@ -81,7 +82,7 @@ def new_node_entries(nodes: FleetNodes, hosts: Mapping[str, HostEdits], outlooks
     alike: dict[tuple[int, int], list[str]] = defaultdict(list)
     for host, services in nodes.new.items():
         entries_by_kind = outlooks[host].after if host in outlooks else {}
-        entries = sum(map(len, entries_by_kind.values()))
+        entries = sum(len(entries_by_kind.get(kind, ())) for kind in (FLOATING_IPS, POOLS, BLOCKED_RANGES))
         alike[services, entries].append(host)
     for (services, entries), its_hosts in alike.items():
         harmful = {host: _harmful(hosts[host]) for host in its_hosts}

@@ -14,10 +14,11 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import PLAN, Change
 from ...common.report.values import first_of
 from ..judge.evidence import Outlook
+from ..judge.floating_ips import FleetFloatingIP
 from ..judge.node_harms import title_of
 from ..judge.remarks import Remarks
 from ..judge.verdict import Risk, Verdict
-from .calico_entries import floating_ip_entry, pool_entry, range_entry
+from .calico_entries import OTHER_PODS, egress_entry, floating_ip_entry, key_entry, key_of, pool_entry, range_entry
 from .causes import CausedChange, Edit, HostEdits
 from .change_warnings import warnings_of
 from .effect_entries import lost_effect_entries
@@ -111,6 +112,8 @@ def _entry(edit: Edit, by_host: _ByHost, outlooks: Mapping[str, Outlook]) -> Ent
         return pool_entry(edit, {host: outlooks[host] for host in hosts}, rows)
     if edit.kind == EntryKind.RANGE:
         return range_entry(edit, hosts, rows, outlooks)
+    if edit.kind == EntryKind.EGRESS:
+        return egress_entry(edit, {host: outlooks[host] for host in hosts}, rows)
     return Entry(edit.kind, edit.title, hosts, edit.detail, effects=effect_lines(rows, hosts),
                  warnings=list(warnings_of([row.change for row in rows], edit.kind)), names=[edit.name])
 
@@ -119,8 +122,9 @@ def _with_rows(entry: Entry, of_edits: Iterable[_ByHost]) -> Entry:
     """Return an entry with what the verdict and a preview need to know of its changes."""
     hosts = set(entry.hosts)
     own_rows = [row for by_host in of_edits for host, rows in by_host.items() if host in hosts for row in rows]
-    entry = entry._replace(lost_rows=[row for row in own_rows if row.change.is_loss],
-                           harmless_rows=[row for row in own_rows if not row.change.is_loss])
+    # The pods that join an egress entry give its servers no source that they do not know.
+    harmless = [] if entry.detail == OTHER_PODS else [row for row in own_rows if not row.change.is_loss]
+    entry = entry._replace(lost_rows=[row for row in own_rows if row.change.is_loss], harmless_rows=harmless)
     return _with_subjects(entry, [row.change for row in own_rows])
 
 
@@ -146,6 +150,11 @@ def _floating_ip_entries(edits: Mapping[Edit, _ByHost], of_new: Mapping[Edit, _B
     for floating in verdict.floating_ips:
         edit = Edit(EntryKind.FLOATING_IP, floating.address)
         by_host = {**edits.get(edit, {}), **of_new.get(edit, {})}
+        if floating.changed_keys:
+            edited += (_with_rows(key_entry(floating, change), [_of_key(floating, by_host, change.key)])
+                       for change in floating.changed_keys)
+            moving = {*floating.left, *floating.joined, *floating.with_other_pod}
+            by_host = {host: rows for host, rows in _of_key(floating, by_host, "").items() if rows or host in moving}
         moves_away = bool(floating.after) and any(host in nodes.retired for host in floating.left)
         # Hosts can also disagree about the pod of an address that stays.
         if by_host or moves_away or len(set(floating.after.values())) > 1:
@@ -153,6 +162,10 @@ def _floating_ip_entries(edits: Mapping[Edit, _ByHost], of_new: Mapping[Edit, _B
             is_first = not floating.before and floating.after.keys() <= nodes.new.keys()
             (first if is_first else edited).append(_with_rows(floating_ip_entry(floating, verdict, rows), [by_host]))
     return edited, first
+
+
+def _of_key(floating: FleetFloatingIP, by_host: _ByHost, key: str) -> dict[str, Sequence[CausedChange]]:
+    return {host: [row for row in rows if key_of(floating, row) == key] for host, rows in by_host.items()}
 
 
 def _equal_rules_notes(equal_rules: Mapping[str, str], storing: Container[str]) -> list[Entry]:

@@ -1,0 +1,34 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads from the rules which ports of a floating IP with the key ``ports`` are open."""
+
+from __future__ import annotations
+
+from ...netfilter.nftables.own_table import FIP_DNAT, TABLE
+from ..evaluate.rule_set import RuleSet
+from ..model.packets import Packets
+from ..model.ranges import Ranges, intersect
+from .affected import Destination, matching
+
+#: Each protocol with its ports.
+OpenPorts = tuple[tuple[Ranges, Ranges], ...]
+
+
+def open_ports_in(rules: RuleSet) -> dict[Ranges, OpenPorts]:
+    """Return the open ports by address. A floating IP that has all its ports open is missing."""
+    by_address: dict[Ranges, OpenPorts] = {}
+    model = rules.models.get(TABLE)
+    if model is None:
+        return by_address
+    for rule in model.chains.get(FIP_DNAT, ()):
+        for packets in (branch.entered for branch in matching(model, rule, Destination()) if branch.original):
+            by_address[packets.destination] = (*by_address.get(packets.destination, ()),
+                                               (packets.protocol, packets.destination_port))
+    return by_address
+
+
+def has_open_port(packets: Packets, ports: OpenPorts) -> bool:
+    """Return whether some of the packets go to one of these ports."""
+    return any(intersect(packets.protocol, protocol) and intersect(packets.destination_port, numbers)
+               for protocol, numbers in ports)
