@@ -25,6 +25,7 @@ from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.service_edits import service_edits
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.model import DesiredState
 from ..node_state.check_mode import CheckModeState
 from ..node_state.from_files import SavedState
@@ -35,8 +36,8 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary, RunPlan
 from ..reconcile.detection import with_texts
 from ..reconcile.iptables.dataplane import IptablesDataplane
-from ..reconcile.replacement import Replacement
 from ..reconcile.result import CAUSES, RunResult
+from ..reconcile.run import run_plan
 from ..reconcile.traffic import ALL_DESTINATIONS, EMPTY_POOLS, HAS_PROPOSED_PODS, traffic_on
 from ..reconcile.whole_run import JointChange
 from ..state_dir import StateDir
@@ -155,6 +156,9 @@ class _Preview:
     def settle(self, module: Module) -> RunResult:
         """Give the assumed state the module's rules for the present objects."""
         params: Any = module.options.from_params(self._request.modules[module.name], check_mode=True)
+        if module.name == EGRESS_MODULE:
+            # The pods that come or go are no loss. The traces of the other modules have the node's present entries.
+            return RunResult(PlanSummary())
         if not params.cluster:
             return RunResult(PlanSummary(), warnings=[_OWN_ENTRIES])
         if module.has_services:
@@ -183,7 +187,7 @@ class _Preview:
         if module.name == _MASQUERADE:
             self.crashes = new_crashes(module, sides, self._node, self.objects)
         plans = _plans_of(dataplane, context)
-        plan: RunPlan = Replacement(plans[0], plans[1], context) if len(plans) > 1 else plans[0]
+        plan = run_plan(plans, context)
         traffic = traffic_on(context.node, plan.rules_changes(), plan.service_of, self.limit) if plan else None
         warnings = [warning for warning in (*dataplane.warnings, *context.warnings) if warning not in old_warnings]
         warnings += foreign_source_warnings(traffic) if traffic else []
@@ -201,10 +205,11 @@ class _Preview:
 
 
 def _plans_of(dataplane: Dataplane, context: RunContext) -> list[DataplanePlan]:
-    """Return the plan, and the removal of the rules in the other dataplane if there are any."""
+    """Return the plan, the removal of the rules in the other dataplane if there are any, and the companion's plan."""
     plan = dataplane.plan(context)
     removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
-    return [plan, removal] if removal else [plan]
+    plans = [plan, removal] if removal else [plan]
+    return [*plans, context.companion.plan(context)] if context.companion else plans
 
 
 def _without_unused_chains(dataplane: Dataplane) -> Dataplane:

@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 #: Only in the result of a step: see ``Detection.origins``.
 ORIGINS = "nodenet_origins"
 _KINDS_OF_ENTRIES = {"calico_masq": EffectKind.POOL, "floating_ip": EffectKind.FLOATING_IP,
-                     "service_loop_block": EffectKind.BLOCKED_RANGE}
+                     "service_loop_block": EffectKind.BLOCKED_RANGE, "egress_nat": EffectKind.EGRESS}
 
 
 class OpenResult:

@@ -5,14 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
 from ..cluster.fields import FieldReader, is_name
 from ..felix.fields import read_address, read_network
 from ..netfilter.model import FAMILIES
-from ..netfilter.nftables.egress_rules import KEEP
+from ..netfilter.nftables.egress_rules import KEEP, entry_name
 from ..netfilter.rules.addresses import Network
 
 #: In place of a pod's name: all pods of the namespace.
@@ -35,11 +35,26 @@ class EgressEntry(NamedTuple):
     #: Those in which it has rules.
     families: Sequence[str]
 
+    def destinations_in(self, family: str) -> list[str] | None:
+        """Return the destinations of one family."""
+        if self.destinations is None:
+            return None
+        return [network.text for network in self.destinations if network.family == family]
+
 
 def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list[EgressEntry]:
     """Return the entries in their order. Raises :class:`ObjectError`."""
     return [_read_entry(FieldReader(f"entries[{index}]", raw, warnings), f"entries[{index}]", raw)
             for index, raw in enumerate(raws)]
+
+
+def addresses_by_name(entries: Iterable[EgressEntry], families: Collection[str]) -> dict[str, str]:
+    """Return the address of each entry in some families, by the name that its rule has."""
+    addresses: dict[str, str] = {}
+    for entry in entries:
+        for family in (family for family in entry.families if family in families):
+            addresses.setdefault(entry_name(family, entry.source, entry.destinations_in(family)), entry.address)
+    return addresses
 
 
 def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any]) -> EgressEntry:

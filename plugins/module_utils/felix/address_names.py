@@ -13,16 +13,20 @@ from ..netfilter.nftables.model import NFT_FAMILIES, NftChain, NftTable
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.nftables.own_table import rules_of
 from ..trace.compare.address_names import AddressName
+from ..trace.compare.chosen_sources import own_table_in
 from ..trace.compare.pools import ALL_HOSTS, ALL_POOLS, MASQUERADED_POOLS, by_addresses, calico_table, set_members
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import complement, union
 from ..trace.model.values import network_ranges
 from . import names
 from .floating_ips.chains import mappings_in
+from .floating_ips.own_rules import keys_in
 from .ip_pools import Pool
 
 #: The kinds of ``shown_entries``, and the value of a pool whose pods are masqueraded.
 FLOATING_IPS, POOLS, BLOCKED_RANGES, MASQUERADED = "floating_ips", "pools", "blocked_ranges", "masqueraded"
+#: The other kinds of an outlook. It has them only if they have entries.
+MAPPING_KEYS, EGRESS_ENTRIES = "mapping_keys", "egress_entries"
 _destinations = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) ").findall
 _blocks = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) .*?\b(DROP|REJECT|drop|reject)\b").findall
 _hairpins = re.compile(r"^(?:-s|ip6? daddr) ([0-9a-f.:]+)(?:/32|/128)? .* (?:--to-source|snat to) (\S+)").findall
@@ -38,6 +42,7 @@ def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -
     cidrs = set_members(both, ALL_POOLS)
     old, new = shown_entries(before), shown_entries(after)
     changed = {kind: {entry for entry, _value in old[kind].items() ^ new[kind].items()} for kind in new}
+    changed[FLOATING_IPS].update(entry for entry, _keys in shown_keys(before).items() ^ shown_keys(after).items())
 
     def marked(name: AddressName, kind: str, entry: str) -> AddressName:
         return name._replace(changed_entry=entry if entry in changed[kind] else "")
@@ -64,6 +69,11 @@ def shown_entries(rules: RuleSet) -> dict[str, dict[str, str]]:
             POOLS: {cidr: MASQUERADED if addresses in masqueraded else "" for addresses, cidr in pools.items()},
             BLOCKED_RANGES: {_short(cidr): action.lower()
                              for cidr, action in _in_chain([rules], "filter", names.CIDR_BLOCK, _blocks)}}
+
+
+def shown_keys(rules: RuleSet) -> dict[str, str]:
+    """Return the result of ``MappingKeys.to_text`` for each floating IP that has any keys."""
+    return {external: keys.to_text() for external, keys in keys_in(own_table_in(rules)).items()}
 
 
 def range_blocked_by(rule: str) -> str:

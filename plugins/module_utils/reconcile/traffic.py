@@ -78,7 +78,7 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
                              tracked_hosts=partial(tracked_hosts, change.before) if node.is_live else None,
                              egress_entries=node.facts.get(LISTED_EGRESS))
     if changes_choices(change):
-        change = _with_other_masquerading(change)
+        change = _with_other_masquerading(change, node)
     if node.facts.get(HAS_PROPOSED_PODS):
         change = change._replace(surroundings=change.surroundings._replace(without_pods=()))
     if CALICO_TABLE not in change.after.tables and (tables := nftables_tables(node, family, [CALICO_TABLE])):
@@ -104,7 +104,7 @@ def tracked_hosts(rules: RuleSet, addresses: Ranges) -> Ranges:
     return union(map(single, hosts))
 
 
-def _with_other_masquerading(change: RulesChange) -> RulesChange:
+def _with_other_masquerading(change: RulesChange, node: NodeState) -> RulesChange:
     """Add the chains in which other tables translate sources. They decide what servers see without an entry."""
     def is_needed(chain: NftChain) -> bool:
         return all(line.startswith("type nat hook postrouting ") for line in chain.declaration if " hook " in line)
@@ -112,7 +112,8 @@ def _with_other_masquerading(change: RulesChange) -> RulesChange:
     tables = {}
     # The comparison itself says if a table that it needs cannot be read.
     with suppress(NetfilterError):
-        for name, table in change.other_tables().items():
+        of_calico = nftables_tables(node, change.before.family, {CALICO_TABLE} - {*change.after.tables})
+        for name, table in {**of_calico, **change.other_tables()}.items():
             if isinstance(table, NftTable):
                 chains = {key: chain for key, chain in table.chains.items() if is_needed(chain)}
                 tables[name] = table._replace(chains=chains)

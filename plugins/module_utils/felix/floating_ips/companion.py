@@ -14,6 +14,7 @@ from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.model import NftTable
 from ...netfilter.nftables.own_table import FIP_DNAT, FLOATING_IP_MODULE, rules_of
 from ...reconcile.own_table.dataplane import OwnTableDataplane
+from ..address_names import address_names
 from ..options import FloatingIPOptions
 from .chains import keeping_flows, stale_flows_between
 from .objects import FloatingIP
@@ -42,7 +43,8 @@ def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
         selectors = stale_flows_between(rules_of(before, FIP_DNAT), rules_of(after, FIP_DNAT), family)
         return keeping_flows(selectors, floating_ips) if options.conntrack_cleanup else []
 
-    return OwnTableDataplane(FLOATING_IP_MODULE, desired, stale_flows=stale_flows, families=families)
+    return OwnTableDataplane(FLOATING_IP_MODULE, desired, stale_flows=stale_flows, families=families,
+                             address_names=address_names)
 
 
 def _check_outgoing(floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> None:

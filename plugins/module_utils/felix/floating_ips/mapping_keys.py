@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
@@ -47,6 +48,16 @@ class MappingKeys(NamedTuple):
     def are_set(self) -> bool:
         """Whether the mapping needs the collection's own table."""
         return self.announce or self.outgoing or self.ports is not None
+
+    def to_text(self) -> str:
+        """Return the three keys as one text, for an outlook."""
+        return json.dumps([self.announce, self.outgoing, self.ports])
+
+    @classmethod
+    def from_text(cls, text: str) -> MappingKeys:
+        """Return the keys of :meth:`to_text`."""
+        announce, outgoing, ports = json.loads(text)
+        return cls(announce, outgoing, ports and tuple(PortRange(*listed) for listed in ports))
 
     def to_entry(self) -> dict[str, Any]:
         """Return those that are set, as :func:`read_keys` reads them."""

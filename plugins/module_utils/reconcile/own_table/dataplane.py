@@ -23,7 +23,9 @@ from ...netfilter.nftables.own_table import FLOATING_IP_MODULE, TABLE, announced
 from ...netfilter.nftables.summary import hash_tables
 from ...node_state.from_kernel import KernelState
 from ...runtime_files import read_runtime_file, write_runtime_file
+from ...trace.compare.address_names import AddressName
 from ...trace.compare.traffic import RulesChange
+from ...trace.evaluate.rule_set import RuleSet
 from ..context import RunContext
 from ..dataplane import Dataplane, PlanSummary, Summarized
 from ..differences import Differences, summarize_kinds
@@ -34,6 +36,8 @@ from ..nftables.left_tables import LeftTables
 from ..nftables.plan import NftablesPlan, TableState
 from ..node_rules import read_node_rules
 from .announcements import AnnouncementPlan
+
+_AddressNames = Callable[[RuleSet, RuleSet], Sequence[AddressName]]
 
 
 @dataclass(frozen=True)
@@ -50,6 +54,8 @@ class OwnTableDataplane:
     record: tuple[str, Mapping[str, Any]] | None = None
     #: Nothing changes in other families.
     families: Collection[str] = FAMILIES
+    #: Return what users call the addresses in the rules before and after a change.
+    address_names: _AddressNames = lambda _before, _after: ()
     #: No other program writes this table.
     other_programs: Callable[[], Sequence[OtherProgram]] = tuple
     replaces: Dataplane | None = None
@@ -94,7 +100,7 @@ class OwnTableDataplane:
                 current = node.table(family, TABLE) if part else node.own_table(family)
                 states.append(TableState(TableTool(nft, family, TABLE, _may_stay, node.generation()), current,
                                          with_part(current, self.module, part)))
-        return OwnTablePlan(self.module, states, self._whole_table(), context, self.record)
+        return OwnTablePlan(self.module, states, self._whole_table(), context, self.record, self.address_names)
 
     def _whole_table(self) -> NftablesDataplane:
         return NftablesDataplane(TABLE, lambda family, _current: self.desired(family) or EMPTY_TABLE, _may_stay,
@@ -105,9 +111,10 @@ class OwnTablePlan(NftablesPlan):
     """Implements :class:`DataplanePlan`. The node answers for an address only while it has the rules for it."""
 
     def __init__(self, module: str, states: Sequence[TableState], dataplane: NftablesDataplane,
-                 context: RunContext, record: tuple[str, Mapping[str, Any]] | None) -> None:
+                 context: RunContext, record: tuple[str, Mapping[str, Any]] | None,
+                 address_names: _AddressNames) -> None:
         super().__init__(states, dataplane, context)
-        self.module, self._record = module, record
+        self.module, self._record, self._address_names = module, record, address_names
         families = list(self.tables) if module == FLOATING_IP_MODULE else []
         addresses = [address for family in families for address in announced_in(self.tables[family].after)]
         self.announcements = AnnouncementPlan(context.node, addresses, families, context.warn_instead_of_refusing())
@@ -148,7 +155,8 @@ class OwnTablePlan(NftablesPlan):
             return change
         before, after = (rules.with_tables({**rules.tables, TABLE: table or EMPTY_TABLE})
                          for rules, table in ((change.before, plan.before), (change.after, plan.after)))
-        return change._replace(before=before, after=after)
+        names = self._address_names(change.before, after) if plan else change.addresses.names
+        return change._replace(before=before, after=after, addresses=change.addresses._replace(names=names))
 
     def markers(self) -> dict[str, Any]:
         """Return the module's chains and sets, and its announcements."""

@@ -20,6 +20,7 @@ from .traffic import RulesChange
 
 #: The chains that choose sources, in the order in which packets meet them.
 CHOOSING_CHAINS = (own_table.FIP_OUTGOING, own_table.EGRESS)
+_SETS = (own_table.FIP_NODES, own_table.EGRESS_NODES)
 _left_out = re.compile(r"ip6? daddr (?:@(\S+)|\{? ?(.*?) ?\}?) return").fullmatch
 _excluded_set = re.compile(r" daddr != @(\S+)").search
 
@@ -80,8 +81,7 @@ def _rules_in(table: NftTable, family: str, chain: str) -> Iterator[ChosenSource
     def addresses(texts: Iterable[str]) -> Ranges:
         return union(map(address_range, texts))
 
-    members = {name: addresses(table.sets[name].elements) for name in (own_table.FIP_NODES, own_table.EGRESS_NODES)
-               if name in table.sets}
+    members = {name: addresses(table.sets[name].elements) for name in _SETS if name in table.sets}
     outside = ANY
     for text in own_table.rules_of(table, chain):
         if left_out := _left_out(text):
@@ -123,6 +123,8 @@ class SourceChoices:
 
 
 def changes_choices(rules: RulesChange) -> bool:
-    """Return whether the rules that choose sources can differ."""
-    before, after = own_table_in(rules.before), own_table_in(rules.after)
-    return before is not after and any(chain in table.chains for table in (before, after) for chain in CHOOSING_CHAINS)
+    """Return whether the rules that choose sources differ."""
+    before, after = ([*(list(own_table.rules_of(table, chain)) for chain in CHOOSING_CHAINS),
+                      *(set(table.sets[name].elements) for name in _SETS if name in table.sets)]
+                     for table in (own_table_in(rules.before), own_table_in(rules.after)))
+    return before != after

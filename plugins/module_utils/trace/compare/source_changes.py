@@ -37,7 +37,7 @@ class SourceChanges:
     """What a change of one family does to the chosen sources."""
 
     def __init__(self, rules: RulesChange) -> None:
-        self._rules = rules
+        self._rules, self._has_changes = rules, changes_choices(rules)
         self._known: dict[Connections, ChosenParts] = {}
 
     @cached_property
@@ -64,7 +64,7 @@ class SourceChanges:
 
     def divided(self, connections: Connections) -> ChosenParts:
         """Divide connections whose destination no rule translates, and that no rule stops."""
-        if not changes_choices(self._rules):
+        if not self._has_changes:
             return ChosenParts([connections])
         if connections not in self._known:
             old, new = self.before.deciding(connections), self._after.deciding(connections)

@@ -27,7 +27,7 @@ from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 _LATE = ("a play removes it before its new node is checked. To move it without a loss, check all hosts in a first play "
          "with tasks_from: review")
 #: The detail of an egress entry that has not been edited.
-OTHER_PODS = "other pods, or another place in the list"
+OTHER_PODS = "other pods or nodes, or another place in the list"
 _CLIENTS = {"pods": "pods", "outside": "clients outside"}
 _STOPPED = {"drop": "dropped", "reject": "rejected"}
 
