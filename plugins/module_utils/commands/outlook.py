@@ -10,9 +10,9 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from ..cluster.input import with_one_file
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_input import recorded_params
+from ..cluster.input import with_one_file
 from ..cluster.lenient import value_at
 from ..felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ..felix.effects.judge import node_effects

@@ -25,15 +25,15 @@ from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.service_edits import service_edits
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.model import DesiredState
+from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..node_state.check_mode import CheckModeState
 from ..node_state.from_files import SavedState
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from ..reconcile.assumed_state import AssumedState
 from ..reconcile.context import RunContext
-from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary, RunPlan
+from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.detection import with_texts
 from ..reconcile.iptables.dataplane import IptablesDataplane
 from ..reconcile.result import CAUSES, RunResult
