@@ -292,7 +292,8 @@ def _stray_rules(first: Sequence[RuleSet], planned: Sequence[_PlannedPatch]) -> 
     if not repairs:
         return []
     known = {*_all_rules(repairs[-1].rules), *_all_rules(planned[-1].rules)}
-    return [list(pair) for pair in _all_rules(first) if pair not in known and not _comes_with_pods(*pair)][:_MOST_STRAY_RULES]
+    stray = [list(pair) for pair in _all_rules(first) if pair not in known and not _comes_with_pods(*pair)]
+    return stray[:_MOST_STRAY_RULES]
 
 
 def _comes_with_pods(chain: str, rule: str) -> bool:

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
+    egress_nat,
     floating_ip,
     kube_nat_chains,
     service_loop_block,
@@ -32,7 +33,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.exp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options
 
 MODULES = {module.__name__.rpartition(".")[2]: module
-           for module in (kube_nat_chains, calico_masq, floating_ip, service_loop_block)}
+           for module in (kube_nat_chains, calico_masq, floating_ip, service_loop_block, egress_nat)}
 
 
 def _settings(host, options, gate, expectations):

@@ -51,8 +51,8 @@ def key_changes(old: MappingKeys, new: MappingKeys) -> Iterator[KeyChange]:
             yield KeyChange(key, "true", "false", "", loss)
     if old.ports != new.ports:
         opened, closed = _only_in(new.ports, old.ports), _only_in(old.ports, new.ports)
-        yield KeyChange(PORTS, _listed(old.ports), _listed(new.ports), opened and f"connections to {opened} get through",
-                        closed and f"connections to {closed} are dropped")
+        yield KeyChange(PORTS, _listed(old.ports), _listed(new.ports),
+                        opened and f"connections to {opened} get through", closed and f"connections to {closed} are dropped")
 
 
 def key_effects(keys: MappingKeys) -> Iterator[str]:

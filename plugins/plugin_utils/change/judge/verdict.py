@@ -77,7 +77,7 @@ class Harm(NamedTuple):
     """A loss, something that may hide one, or another effect that a preview refuses."""
 
     risk: Risk
-    #: The Service, floating IP, pool, range, egress entry or object, as users accept it. A harm without one cannot be accepted.
+    #: The Service, floating IP, pool, range, egress entry or object, as users accept it. Without one, nothing does.
     subject: str
     #: The values of ``refuse`` that refuse it. Without any, it is refused without a gate.
     refused_by: tuple[str, ...] = (LOSSES,)

@@ -1,0 +1,156 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A review says what egress entries and the keys of mappings do, and refuses only their removal."""
+
+from __future__ import annotations
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import EFFECTS, NodeEffects
+from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import BY_CAUSE, Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
+from support.drivers.planning import ForkedModules, changes_of
+from support.networks.cni_node import ADDRESSES
+from support.networks.own_addresses import SOURCES, address_of, own_addresses
+
+V4, SOURCE = ADDRESSES["ipv4"], SOURCES["ipv4"]
+OFFICE = "203.0.113.99"
+PARTNER = {"from": "billing/*", "to": [V4.outside], "address": SOURCE}
+KEEP = {"from": V4.pool, "to": [OFFICE], "address": "keep"}
+MAPPING = {"external": V4.floating_ip, "internal": address_of("billing/one")}
+COMPLETE = {**MAPPING, "announce": True, "outgoing": True, "ports": [25, 587, "53/udp"]}
+POOLS = [{"cidr": V4.pool, "masquerade": True}]
+
+
+class Reviews:
+    """Plans and writes the modules of one node."""
+
+    def __init__(self, site, folder):
+        self.site, self._folder = site, folder
+
+    def _modules(self, lists):
+        usual = {"families": ["ipv4"], "state_dir": str(self._folder / "state"), "remember": True, "node_name": "node1"}
+        cluster = {"cluster": str(self.site.cluster)}
+        options = {"calico_masq": {"pools": lists.get("pools")},
+                   "floating_ip": {"mappings": lists.get("mappings"), "pod_networks": [V4.pool]},
+                   "egress_nat": {"entries": lists.get("entries"), **cluster}}
+        return ForkedModules(self.site.node, {name: {**usual, **own} for name, own in options.items()
+                                              if next(iter(own.values())) is not None})
+
+    def write(self, **lists):
+        return self._modules(lists).results(check=False)
+
+    def plan(self, **lists):
+        return self._modules(lists).plan()
+
+
+@pytest.fixture
+def reviews(tmp_path):
+    with own_addresses(tmp_path) as site:
+        yield Reviews(site, tmp_path)
+
+
+def judged(plan, *accepted):
+    return judge_fleet([changes_of(plan, "node1", Gate([BY_CAUSE], accepted))])
+
+
+def summary(plan):
+    """Return the summary as one line, and the refused subjects."""
+    fleet = judged(plan)
+    print(*(line for line, _is_red in terminal_lines(fleet.entries)), fleet.verdict.exact_names, sep="\n")
+    print(*(" ROW " + change["text"] for result in plan.results.values() for change in (result.get("traffic") or {}).get("changes", ())), sep="\n")
+    text = " ".join(word for line, _is_red in terminal_lines(fleet.entries) for word in line.split())
+    return text, {harm.subject for harm in fleet.verdict.refused}
+
+
+def effects(plan):
+    return {effect.entry: effect.reason or effect.state.value
+            for effect in NodeEffects.from_text(plan.outlook[EFFECTS]).entries}
+
+
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("cni", ["kindnet", "flannel"])
+def test_to_add_egress_entries_passes_and_to_remove_them_needs_their_names(tmp_path, cni):
+    """kindnet masquerades in a table of its own, and flannel in iptables."""
+    names = {f"billing/* (to {V4.outside})", f"{V4.pool} (to {OFFICE})"}
+    with own_addresses(tmp_path, cni) as site:
+        reviews = Reviews(site, tmp_path)
+        plan = reviews.plan(entries=[PARTNER, KEEP])
+        text, refused = summary(plan)
+        assert not refused and effects(plan) == dict.fromkeys(names, "in_effect")
+        assert f"+ egress entry billing/* (to {V4.outside}): {SOURCE}" in text
+        assert f"the source changes from the node's address to {SOURCE}" in text
+        reviews.write(entries=[PARTNER, KEEP])
+        plan = reviews.plan(entries=[])
+        assert summary(plan)[1] == names
+        assert not judged(plan, *judged(plan).verdict.exact_names).verdict.refused
+        assert [harm.subject for harm in judged(plan, "billing/*").verdict.refused] == [f"{V4.pool} (to {OFFICE})"]
+        assert "refuse" in site.run(egress_nat, entries=[KEEP], refuse=["losses"])["msg"]
+
+
+def test_pods_that_leave_an_entry_are_neither_a_loss_nor_drift(reviews):
+    reviews.write(entries=[PARTNER])
+    for pod in ("one", "two"):
+        reviews.site.network.cni.remove_pod(pod)
+        text, refused = summary(reviews.plan(entries=[PARTNER]))
+        assert not refused and "other pods" in text and "drift" not in text and "LOSS" not in text
+
+
+def test_an_entry_is_without_effect_behind_an_earlier_entry_or_chain(reviews):
+    entries = [{"from": "billing/one", "address": "keep"}, {"from": "billing/two", "address": "keep"}, PARTNER, KEEP,
+               {"from": "shop/*", "to": [OFFICE], "address": SOURCE}]
+    result = reviews.site.run(egress_nat, check=True, entries=entries, families=["ipv4"])
+    # The next pod of billing gets the third entry.
+    assert {effect["entry"]: effect["reason"] for effect in result["entry_effects"] if effect["reason"]} == {
+        f"shop/* (to {OFFICE})": f"the egress entry {V4.pool} (to {OFFICE}) comes first, and takes its connections"}
+    reviews.site.node.exec("nft", "table ip site { chain out { type nat hook postrouting priority 90; masquerade; }; }")
+    [effect] = reviews.site.run(egress_nat, entries=[PARTNER], families=["ipv4"])["entry_effects"]
+    assert f"see the node's address instead of {SOURCE}, because" in effect["reason"] and "site" in effect["reason"]
+    assert reviews.site.seen_as("one", V4.outside) == V4.node
+
+
+def test_a_pool_keeps_its_effect_beside_entries_that_choose_other_sources(reviews):
+    reviews.write(pools=POOLS)
+    lists = {"pools": POOLS, "mappings": [COMPLETE], "entries": [PARTNER, {"from": V4.pool, "address": "keep"}]}
+    plan = reviews.plan(**lists)
+    text, refused = summary(plan)
+    assert not refused and set(effects(plan).values()) == {"in_effect"} and "pool" not in text.split("+")[0]
+    assert "connections get through only to ports 25/tcp, 587/tcp, 53/udp" in text and "does not have" not in text
+    reviews.write(**lists)
+    assert not any(result["changed"] for result in reviews.write(**lists).values())
+
+
+def test_each_key_of_a_mapping_is_one_edit(reviews):
+    reviews.write(mappings=[MAPPING])
+    plan = reviews.plan(mappings=[{**MAPPING, "ports": [25]}])
+    text, refused = summary(plan)
+    assert refused == {V4.floating_ip} and "ports all → 25/tcp node1 connections to all ports but 25/tcp are" in text
+    assert {change["destination"] for change in plan.results["floating_ip"]["traffic"]["changes"]} == {
+        f"{V4.floating_ip}:0-24,26-65535", V4.floating_ip}
+    reviews.write(mappings=[{**MAPPING, "ports": [25]}])
+    text, refused = summary(reviews.plan(mappings=[COMPLETE]))
+    assert not refused and text.count("~ floating IP") == 3
+    reviews.write(mappings=[COMPLETE])
+    accepting = []
+    for edit in ({"announce": False}, {"outgoing": False}, {"ports": [25, "53/udp"]}, {"ports": [25, 587]}):
+        plan = reviews.plan(mappings=[{**COMPLETE, **edit}])
+        text, refused = summary(plan)
+        assert refused == {V4.floating_ip} and text.count("LOSS") == text.count("floating IP") == 1
+        assert judged(plan, *accepting).verdict.refused
+        accepting += judged(plan).verdict.exact_names
+        assert not judged(plan, *accepting).verdict.refused and not judged(plan, V4.floating_ip).verdict.refused
+
+
+def test_a_floating_ip_is_without_effect_if_one_of_its_keys_is(reviews):
+    def reason(rules):
+        reviews.site.node.exec("nft", f"table ip site {{}}; delete table ip site; table ip site {{ {rules} }}")
+        result = reviews.site.run(floating_ip, check=True, mappings=[COMPLETE], families=["ipv4"])
+        return result["entry_effects"][0]["reason"]
+
+    assert reason("") == ""
+    assert reason("chain a { type filter hook forward priority 0; tcp dport 587 drop; };").startswith("at port 587/tcp")
+    assert reason("chain a { type nat hook postrouting priority 90; masquerade; };").startswith("outgoing: servers")
+    assert reason(f"chain a {{ type nat hook prerouting priority -150; tcp dport 22 dnat to {MAPPING['internal']}; }};"
+                  ).startswith("port 22/tcp is open")
