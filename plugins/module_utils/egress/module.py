@@ -11,6 +11,7 @@ from typing import Any
 from ..cluster.input import cluster_objects, node_name_of
 from ..cluster.inside import ClusterAddresses, unknown_pods_error
 from ..cluster.own_node import find_own_node
+from ..felix.address_names import address_names
 from ..felix.floating_ips.named_pods import followed_pods
 from ..felix.floating_ips.pod_directory import PodDirectory
 from ..messages import first_names
@@ -26,7 +27,8 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane
-from .entries import EgressEntry, read_entries
+from ..reconcile.traffic import LISTED_EGRESS
+from .entries import EgressEntry, addresses_by_name, read_entries
 from .options import EgressOptions
 from .pods import LOCAL_PODS, RECORD, PodResolver, new_record, read_bindings
 from .selection import SelectedPod, pod_selectors, pods_on_node, selected_pods
@@ -57,6 +59,7 @@ class _NodeEntries:
         self._sources = self._resolve()
         self._rules: dict[str, list[EgressRule]] = {}
         families = options.families or self._node.families()
+        context.node.facts[LISTED_EGRESS] = addresses_by_name(self._entries, families)
         for entry in self._entries:
             if not set(entry.families) & set(families):
                 self.warnings.append(f"{entry.place} is ignored, because this run does not manage {entry.families[0]}")
@@ -156,9 +159,12 @@ def _sources_by_address(table: NftTable | None) -> dict[str, set[str]]:
 
 def _build(options: EgressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
     if not options.has_desired_state:
-        return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, (), stale_flows, (RECORD, {}))
+        context.node.facts[LISTED_EGRESS] = {}
+        return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, (), stale_flows, (RECORD, {}),
+                                 address_names=address_names)
     entries = _NodeEntries(options, objects, context)
-    return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, stale_flows, (RECORD, entries.record()))
+    return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, stale_flows, (RECORD, entries.record()),
+                             address_names=address_names)
 
 
 def _detect(options: EgressOptions, context: RunContext, _earlier: EarlierRuns,

@@ -105,7 +105,7 @@ def test_an_entry_is_without_effect_behind_an_earlier_entry_or_chain(reviews):
     # The next pod of billing gets the third entry.
     assert {effect["entry"]: effect["reason"] for effect in result["entry_effects"] if effect["reason"]} == {
         f"shop/* (to {OFFICE})": f"the egress entry {V4.pool} (to {OFFICE}) comes first, and takes its connections"}
-    reviews.site.node.exec("nft", "table ip site { chain out { type nat hook postrouting priority 90; masquerade; }; }")
+    reviews.site.node.exec("nft", "table ip site { chain out { type nat hook postrouting priority 80; masquerade; }; }")
     [effect] = reviews.site.run(egress_nat, entries=[PARTNER], families=["ipv4"])["entry_effects"]
     assert f"see the node's address instead of {SOURCE}, because" in effect["reason"] and "site" in effect["reason"]
     assert reviews.site.seen_as("one", V4.outside) == V4.node
@@ -151,6 +151,6 @@ def test_a_floating_ip_is_without_effect_if_one_of_its_keys_is(reviews):
 
     assert reason("") == ""
     assert reason("chain a { type filter hook forward priority 0; tcp dport 587 drop; };").startswith("at port 587/tcp")
-    assert reason("chain a { type nat hook postrouting priority 90; masquerade; };").startswith("outgoing: servers")
+    assert reason("chain a { type nat hook postrouting priority 80; masquerade; };").startswith("outgoing: servers")
     assert reason(f"chain a {{ type nat hook prerouting priority -150; tcp dport 22 dnat to {MAPPING['internal']}; }};"
                   ).startswith("port 22/tcp is open")
