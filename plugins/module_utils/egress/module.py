@@ -99,8 +99,7 @@ class _NodeEntries:
             address = ""
         if entry.destinations is None:
             self._check_networks(entry, family, sources)
-        destinations = [network.text for network in entry.destinations or () if network.family == family]
-        yield EgressRule(entry.source, sources, destinations or None, address)
+        yield EgressRule(entry.source, sources, entry.destinations_in(family), address)
 
     def _addresses_in(self, pods: Sequence[SelectedPod], family: str) -> list[str]:
         return [address for pod in pods for address in self._sources[pod.key] if family_of(address) == family]

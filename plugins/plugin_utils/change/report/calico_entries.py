@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, MASQUERADED, POOLS
-from ....module_utils.trace.compare.effects import STOPS, Effect
+from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
@@ -21,7 +21,7 @@ from ..judge.mapping_keys import OUTGOING, PORTS, KeyChange, key_effects
 from ..judge.verdict import Risk, Verdict
 from .causes import WITHOUT_PODS, CausedChange, Edit, endpoint_addresses
 from .change_warnings import lift_warnings, warnings_of
-from .effect_lines import effect_lines
+from .effect_lines import effect_lines, source_of
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
 _LATE = ("a play removes it before its new node is checked. To move it without a loss, check all hosts in a first play "
@@ -82,8 +82,22 @@ def egress_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cau
         detail = OTHER_PODS
     elif not (old and new):
         sign, detail = ADDED if new else REMOVED, _addresses(old or new, hosts)
-    return Entry(edit.kind, edit.title, hosts, detail, sign, effect_lines(rows, hosts),
-                 list(warnings_of([row.change for row in rows])), names=[edit.name], subjects=[edit.name])
+    of_sources = [row for row in rows if OF_SOURCES.issuperset(row.change.effects)]
+    effects = [*_seen_sources(of_sources, hosts, old == new),
+               *effect_lines([row for row in rows if not OF_SOURCES.issuperset(row.change.effects)], hosts)]
+    return Entry(edit.kind, edit.title, hosts, detail, sign, effects, list(warnings_of([row.change for row in rows])),
+                 names=[edit.name], subjects=[edit.name])
+
+
+def _seen_sources(rows: Sequence[CausedChange], hosts: Sequence[str], names_pods: bool) -> Iterator[EffectLine]:
+    """Yield a line for each pair of an old and a new source."""
+    alike = defaultdict(list)
+    for row in rows:
+        old, new = (source_of(outcomes, "the pod's address") for outcomes in (row.change.before, row.change.after))
+        alike[row.change.is_loss, f"servers see {new} instead of {old}"].append(row)
+    for (is_loss, text), same in alike.items():
+        pods = f" for {first_of(dict.fromkeys(row.change.source for row in same))}" if names_pods else ""
+        yield _own_line(text + pods, same, hosts)._replace(is_loss=is_loss)
 
 
 def _addresses(by_host: Mapping[str, str], hosts: Sequence[str]) -> str:

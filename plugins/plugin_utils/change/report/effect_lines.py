@@ -277,7 +277,7 @@ def _phrase(effect: Effect, change: Change) -> str:
         keeps = any(outcome.has_affinity for outcome in change.after)
         return f"clients {'now' if keeps else 'no longer'} keep their endpoint"
     if effect == Effect.MASQUERADED:
-        old, new = _source(change.before), _source(change.after)
+        old, new = source_of(change.before), source_of(change.after)
         return "more connections are masqueraded" if old == new else f"the source changes from {old} to {new}"
     is_partial = effect in STOPS and any(outcome.endpoint for outcome in change.after)
     return f"some {_PHRASES[effect]}" if is_partial else _PHRASES[effect]
@@ -290,6 +290,7 @@ def _refusal(change: Change) -> str:
     return f"connections are {new} instead of {old}"
 
 
-def _source(outcomes: Sequence[Outcome]) -> str:
+def source_of(outcomes: Sequence[Outcome], kept: str = "the client's address") -> str:
+    """Return the source that receivers see."""
     sources = [outcome.source or "the node's address" for outcome in outcomes if outcome.masqueraded]
-    return sources[0] if sources else "the client's address"
+    return sources[0] if sources else kept
