@@ -233,12 +233,13 @@ class Destinations:
         return Place(text, f"{unused} {title}", is_unused=True)
 
     def _by_name(self, change: TrafficChange) -> Iterator[TrafficChange]:
-        """Divide connections among the floating IPs that translate them, or the ranges that block them."""
+        """Divide connections among the floating IPs that translate them, or the ranges and ports that block them."""
         rest, names = change.who.packets.destination, []
         if is_translated(change):
             names = [name for name in self.other_names.touching(rest) if name.kind]
         elif _blocks_or_unblocks(change):
-            names = [name for name in self._all_names.touching(rest) if name.is_service_range]
+            names = [name for name in self._all_names.touching(rest)
+                     if name.is_service_range or (name.is_floating_ip and self._has_ports(name.addresses))]
         for name in reversed(names):
             if inside := intersect(rest, name.addresses):
                 yield change.restrict(DESTINATION, inside)

@@ -208,6 +208,8 @@ def _rows(comparison: FamilyComparison) -> dict[Row, list[TrafficChange]]:
     """Return the changes by row. Those in one row differ only in the sources of the connections."""
     rows: dict[Row, list[TrafficChange]] = {}
     for change, service in comparison.destinations.merged(_named(comparison)):
+        if comparison.destinations.is_at_closed_ports(change) and not displaced_parts(change, comparison.rules):
+            continue
         packets = change.who.packets
         is_service_address = bool(service) or comparison.destinations.are_service_addresses(packets.destination)
         has_no_host = is_service_address and not intersect(packets.destination, comparison.rules.before.local)
@@ -252,8 +254,6 @@ def _named(comparison: FamilyComparison) -> Iterator[tuple[TrafficChange, str]]:
     for change in names.by_frontend(comparison.changes):
         change = change._replace(before=_noticeable(change.before, rules), after=_noticeable(change.after, rules))
         if change.before == change.after or _stays_in_pod(change):
-            continue
-        if comparison.destinations.is_at_closed_ports(change) and not displaced_parts(change, rules):
             continue
         for part, service in names.by_service(_narrowed_to_endpoints(change)):
             # A change of Calico's rules alone has no names of Services.

@@ -52,7 +52,8 @@ def key_changes(old: MappingKeys, new: MappingKeys) -> Iterator[KeyChange]:
     if old.ports != new.ports:
         opened, closed = _only_in(new.ports, old.ports), _only_in(old.ports, new.ports)
         yield KeyChange(PORTS, _listed(old.ports), _listed(new.ports),
-                        opened and f"connections to {opened} get through", closed and f"connections to {closed} are dropped")
+                        opened and f"connections to {opened} get through",
+                        closed and f"connections to {closed} are dropped")
 
 
 def key_effects(keys: MappingKeys) -> Iterator[str]:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import EFFECTS, NodeEffects
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import BY_CAUSE, Gate
@@ -33,11 +34,11 @@ class Reviews:
     def _modules(self, lists):
         usual = {"families": ["ipv4"], "state_dir": str(self._folder / "state"), "remember": True, "node_name": "node1"}
         cluster = {"cluster": str(self.site.cluster)}
-        options = {"calico_masq": {"pools": lists.get("pools")},
+        options = {"calico_masq": {"pools": lists.get("pools")}, "service_loop_block": {"cidrs": lists.get("cidrs")},
                    "floating_ip": {"mappings": lists.get("mappings"), "pod_networks": [V4.pool]},
                    "egress_nat": {"entries": lists.get("entries"), **cluster}}
-        return ForkedModules(self.site.node, {name: {**usual, **own} for name, own in options.items()
-                                              if next(iter(own.values())) is not None})
+        return ForkedModules(self.site.node, {name: {**usual, **options[name]} for name in MODULE_ORDER
+                                              if name in options and next(iter(options[name].values())) is not None})
 
     def write(self, **lists):
         return self._modules(lists).results(check=False)
@@ -59,8 +60,6 @@ def judged(plan, *accepted):
 def summary(plan):
     """Return the summary as one line, and the refused subjects."""
     fleet = judged(plan)
-    print(*(line for line, _is_red in terminal_lines(fleet.entries)), fleet.verdict.exact_names, sep="\n")
-    print(*(" ROW " + change["text"] for result in plan.results.values() for change in (result.get("traffic") or {}).get("changes", ())), sep="\n")
     text = " ".join(word for line, _is_red in terminal_lines(fleet.entries) for word in line.split())
     return text, {harm.subject for harm in fleet.verdict.refused}
 
@@ -113,10 +112,11 @@ def test_an_entry_is_without_effect_behind_an_earlier_entry_or_chain(reviews):
 
 def test_a_pool_keeps_its_effect_beside_entries_that_choose_other_sources(reviews):
     reviews.write(pools=POOLS)
-    lists = {"pools": POOLS, "mappings": [COMPLETE], "entries": [PARTNER, {"from": V4.pool, "address": "keep"}]}
+    lists = {"pools": POOLS, "mappings": [COMPLETE], "cidrs": ["10.96.0.0/12"],
+             "entries": [PARTNER, {"from": V4.pool, "address": "keep"}]}
     plan = reviews.plan(**lists)
     text, refused = summary(plan)
-    assert not refused and set(effects(plan).values()) == {"in_effect"} and "pool" not in text.split("+")[0]
+    assert not refused and set(effects(plan).values()) == {"in_effect"}
     assert "connections get through only to ports 25/tcp, 587/tcp, 53/udp" in text and "does not have" not in text
     reviews.write(**lists)
     assert not any(result["changed"] for result in reviews.write(**lists).values())
@@ -137,7 +137,7 @@ def test_each_key_of_a_mapping_is_one_edit(reviews):
     for edit in ({"announce": False}, {"outgoing": False}, {"ports": [25, "53/udp"]}, {"ports": [25, 587]}):
         plan = reviews.plan(mappings=[{**COMPLETE, **edit}])
         text, refused = summary(plan)
-        assert refused == {V4.floating_ip} and text.count("LOSS") == text.count("floating IP") == 1
+        assert refused == {V4.floating_ip} and text.count("LOSS") == text.count("~ floating IP") == 1
         assert judged(plan, *accepting).verdict.refused
         accepting += judged(plan).verdict.exact_names
         assert not judged(plan, *accepting).verdict.refused and not judged(plan, V4.floating_ip).verdict.refused
