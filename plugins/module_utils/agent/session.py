@@ -172,7 +172,7 @@ class _Session:
     def _of_check(self, result: RunResult) -> RunResult:
         if self._options.state == "present":
             return self._with_left_nodes(self._with_option_changes(result))
-        return result._replace(removes_all=self._task.exclusive and not result.left_to)
+        return result._replace(removes_all=self._task.exclusive and (result.changed or not result.left_to))
 
     def _owner(self) -> Owner:
         return owner_of(processes_of(self._module.name, self._context.node), self._options.takeover, self._state_dir)

@@ -20,7 +20,7 @@ from support.harness.node import node
 from support.harness.playbooks import PlaybookRun, changed, run_playbook
 from support.harness.systemd_machine import SITE, systemd_machine
 from support.harness.waiting import wait_until
-from support.samples.builders import endpoint_slice, kubernetes_node, service
+from support.samples.builders import endpoint_slice, kubernetes_node, running_pod, service
 
 pytestmark = pytest.mark.slow
 
@@ -141,6 +141,30 @@ def test_a_guard_rolls_back_after_its_python_is_gone(site):
     site.python.unlink()
     site.machine.exec("systemctl", "daemon-reload")
     wait_until(lambda: not (site.machine.root / "var/lib/nodenet/guard/armed.json").exists(), "the rollback", 60)
+
+
+@pytest.mark.play
+def test_the_unit_lets_the_follower_find_a_pod_and_announce_it_and_remove_leaves_nothing(site):
+    announced, address = "192.0.2.25", "10.244.1.25"
+    variables = {"node_egress": [{"from": "mail/*", "to": ["203.0.113.0/24"], "address": "keep"}],
+                 "calico_nat_floating_ip_mappings": [
+                     {"external": announced, "endpoint": "mail/smtp-0", "announce": True, "ports": [25]}]}
+    site.api.put(running_pod("mail/smtp-0", "node2", "10.244.2.25"))
+    site.export(POD)
+    site.play("node", "follow", **variables)
+    site.outside.ip("neigh", "add", announced, "dev", "eth0", "lladdr", "02:00:00:00:00:99", "nud", "stale")
+    site.machine.exec("sh", "-ec", "ip netns add mail; ip link add veth25 up master cni0 type veth peer eth0 netns mail"
+                                   f"; ip -n mail address add {address}/24 dev eth0")
+    site.api.put(running_pod("mail/smtp-0", "node1", address))
+    wait_until(lambda: f"saddr {address} ip daddr 203.0.113.0/24" in site.node.exec("nft", "list", "ruleset"),
+               "the pod has its entry")
+    wait_until(lambda: "00:99" not in site.outside.ip("neigh", "show", announced), "the router is told")
+    site.machine.exec("cp", "/bin/sleep", "/var/lib/calico-node")
+    site.machine.exec("systemd-run", "/var/lib/calico-node", "600")
+    run_playbook(site.folder, "metal.nodenet.remove", **variables).ok()
+    assert "nodenet" not in site.node.exec("nft", "list", "tables")
+    assert site.node.ip("neigh", "show", "proxy") == site.node.ip("route", "show", "table", "all", announced) == ""
+    assert not re.search("egress|announce", site.machine.exec("ls", "/run/nodenet"))
 
 
 def test_a_node_that_returns_to_kube_proxy_restores_all_but_the_services(site):

@@ -36,7 +36,7 @@ from ...netfilter.nftables.own_table import (
     rules_of,
 )
 from ...netfilter.nftables.spelling import networks_in
-from ...netfilter.rules.addresses import parse_address, parse_network
+from ...netfilter.rules.addresses import Address, parse_address, parse_network
 from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
 from ...reconcile.context import RunContext
@@ -144,7 +144,7 @@ def plan_egress(node: NodeState, texts: Mapping[str, str | None], pods: Mapping[
     ``pods``: the result of :func:`read_pods`. Healing finds those that have another address by now.
     """
     record = _with_remaining_pods(pods)
-    addresses = [address for own in record.get("sources", {}).values() for address in own]
+    addresses = [parse_address(address) for own in record.get("sources", {}).values() for address in own]
     inside = ClusterAddresses(record.get("networks", ()))
     parts = {family: _with_sources(family, part, addresses, inside)
              for family, part in parts_in(texts, EGRESS_MODULE).items()}
@@ -169,7 +169,7 @@ def _with_remaining_pods(pods: Mapping[str, Any]) -> dict[str, Any]:
     return {**record, "sources": sources}
 
 
-def _with_sources(family: str, part: NftTable | None, addresses: Sequence[str],
+def _with_sources(family: str, part: NftTable | None, addresses: Sequence[Address],
                   inside: ClusterAddresses) -> NftTable | None:
     """Return a part in which the entries that name pods have no other sources than these addresses."""
     rules = rules_in(part)
@@ -180,12 +180,12 @@ def _with_sources(family: str, part: NftTable | None, addresses: Sequence[str],
     return render_part(family, remaining, inside.in_family(family).pods, nodes)
 
 
-def _limited(rule: EgressRule, addresses: Sequence[str]) -> EgressRule:
+def _limited(rule: EgressRule, addresses: Sequence[Address]) -> EgressRule:
     if not names_pods(rule.source_name):
         return rule
     networks = list(map(parse_network, networks_in(rule.sources)))
-    return rule._replace(sources=[address for address in addresses
-                                  if any(network.contains(parse_address(address)) for network in networks)])
+    return rule._replace(sources=[address.text for address in addresses
+                                  if any(network.contains(address) for network in networks)])
 
 
 def _context(node: NodeState, diff_limit: int = 1) -> RunContext:
