@@ -25,7 +25,7 @@ from ..runtime_files import FOLLOW_STATUS, FOLLOW_STOPPED, FOLLOW_UNSAVED, has_r
 from ..state_dir import FOLLOW, StateDir
 from .commit_confirm.guard import configurations_in_force
 from .follow.followed import FollowedObjects, has_unsaved_objects, objects_for
-from .follow.resources import follows_cluster, needed_resources
+from .follow.resources import follows_cluster, has_all_nodes, needed_resources
 from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
 from .installed_agent import agent_path
 from .last_applied import Configuration, cluster_copy
@@ -60,11 +60,11 @@ class FollowedInput(NamedTuple):
         """Return the objects in the task's cluster file, with the follower's in place of those of the same kinds."""
         if self.objects is None:
             return None
-        # The follower may watch only its own Node.
         nodes = {item["metadata"]["name"] for item in self.objects.get("Node", ())}
         kept = [item for item in cluster_objects(task, None, warnings) or ()
                 if not isinstance(item, dict) or item.get("kind") not in self.objects
-                or (item["kind"] == "Node" and (item.get("metadata") or {}).get("name") not in nodes)]
+                or (item["kind"] == "Node" and not has_all_nodes(nodes)
+                    and (item.get("metadata") or {}).get("name") not in nodes)]
         return [*kept, *as_items(self.objects)]
 
 

@@ -121,3 +121,27 @@ def test_egress_is_followed_beside_felix_and_kube_proxy_and_a_rollback_keeps_the
             program.wait(lambda: "10.244.1.9" in site.tables())
             assert not site.agent.guard("rolled_back", "run-1").get("failed")
             assert site.seen_as("billing/job") == PARTNER
+
+
+@pytest.mark.slow
+def test_a_run_with_an_old_export_does_not_bring_back_a_deleted_node(site):
+    site.objects.update(node2=cluster_node(2, NEW_NODE), node3=cluster_node(3, "198.51.100.13"))
+    site.run(egress_nat, entries=[ENTRY])
+    with followed(site, sync_period=600) as (api, program):
+        api.delete("Node", "", "node2")
+        program.wait(lambda: NEW_NODE not in site.tables())
+        assert not site.run(egress_nat, entries=[ENTRY])["changed"]
+
+
+@pytest.mark.slow
+def test_healing_does_not_take_the_one_saved_node_for_the_whole_cluster(site):
+    site.objects["node2"] = cluster_node(2, NEW_NODE)
+    site.run(egress_nat, entries=[{**ENTRY, "from": "10.244.0.0/16"}])
+    before = site.tables()
+    write_options(site.agent, site.agent.folder.parent / "pki")
+    # As a follower leaves it that has had only the Services.
+    site.agent.state.write_json({"cluster_files": [site.agent.state.read_json("applied", "egress_nat.json")[
+        "cluster_sha256"]], "items": {"Node": [site.objects["node1"]]}}, "follow", "followed.json")
+    site.node.exec("nft", "delete table ip nodenet")
+    site.agent.ok("heal")
+    assert site.tables() == before

@@ -34,7 +34,7 @@ from ..healing.markers import MarkerCheck, own_table_faults
 from ..healing.places import misplaced_modules
 from ..last_applied import Configuration
 from ..lock import LockedError, lock_time, locked
-from ..own_entries import has_own_entries
+from ..own_entries import has_own_entries, needs_nodes
 from .conntrack_settings import ConntrackSettings
 from .continuity import Continuity
 from .followed import FollowedObjects, objects_for
@@ -436,7 +436,9 @@ class _Follower:
         flushed += self._misplaced([one for one in waiting if one.module not in flushed], check, is_waiting=True)
         for one in waiting:
             known: Objects | None = objects
-            if one.module in flushed and unknown.intersection(self._kinds[one.module]):
+            # While the list of all Nodes is missing, the store can have only our own.
+            is_unknown = unknown.intersection(self._kinds[one.module]) or needs_nodes(one.params or {})
+            if one.module in flushed and is_unknown:
                 saved = objects_for(one, self._followed.read(configurations))
                 known = by_namespace(saved) if saved else None
             self._report(one.module, self._update_module(one, known, True) if one.module in flushed else "")

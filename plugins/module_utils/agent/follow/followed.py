@@ -15,7 +15,8 @@ from ...runtime_files import FOLLOW_UNSAVED, read_runtime_file, write_runtime_fi
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import NewerFormatError, StateError
 from ..last_applied import Configuration
-from .resources import OPTIONAL_KINDS, Objects, kinds_of, needed_resources
+from ..own_entries import needs_nodes
+from .resources import OPTIONAL_KINDS, Objects, applied_nodes, has_all_nodes, kinds_of, needed_resources
 
 _FILE = (FOLLOW, "followed.json")
 #: If only endpoints change, the file is written at most once in so many seconds. It can have many megabytes.
@@ -113,7 +114,11 @@ def objects_for(configuration: Configuration, followed: dict[str, list[Any]]) ->
     needed = {resource.kind for resource in needed_resources([configuration])} if followed else set()
     if not needed or not needed - set(OPTIONAL_KINDS) <= followed.keys():
         return None
-    return {kind: followed[kind] for kind in needed & followed.keys()}
+    objects = {kind: followed[kind] for kind in needed & followed.keys()}
+    if needs_nodes(configuration.params or {}) and not has_all_nodes(objects.get("Node", ())):
+        # With one Node, the networks of all other pods would count as outside the cluster.
+        objects["Node"] = applied_nodes(configuration) or objects.get("Node", [])
+    return objects
 
 
 def _cluster_files(configurations: Sequence[Configuration]) -> list[str]:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence, Sized
 from functools import lru_cache
 from typing import Any
 
@@ -137,6 +137,19 @@ def applied_objects(configurations: Sequence[Configuration], log: Callable[[str]
             except (ValueError, KeyError, TypeError) as error:
                 log(f"warning: the cluster file that was applied last cannot be read: {error}")
     return []
+
+
+def has_all_nodes(nodes: Sized) -> bool:
+    """Return whether the Nodes of a follower are certain to be all. For the Services, it watches only its own."""
+    return len(nodes) > 1
+
+
+def applied_nodes(configuration: Configuration) -> list[dict[str, Any]]:
+    """Return the Nodes in the cluster file of a configuration; none if it cannot be read."""
+    try:
+        return [item for item in _read(configuration.params or {}) if item["kind"] == "Node"]
+    except (ValueError, KeyError, TypeError):
+        return []
 
 
 def is_applied_kind(kind: str, configurations: Iterable[Configuration]) -> bool:
