@@ -14,6 +14,7 @@ from ...module_utils.expectations.reasons import BY_FLOATING_IP
 from .checks import Check, FailureCause
 from .containers import Containers
 from .entries.calico import describe_claims, duplicate_text
+from .entries.egress import KEPT_SOURCE, OUTGOING, SOURCE
 from .network import GATEWAY
 from .plan import Plan
 
@@ -101,4 +102,12 @@ def _mistake(plan: Plan, check: Check, hop: _Hop, end: TracedEnd) -> str:
         return f"{end.masquerading} to {end.source}, which another node has, so the replies go there"
     is_as_expected = (request.get("masqueraded", is_masqueraded) == is_masqueraded
                       and end.source in request.get("client_addresses", [end.source]))
-    return "" if is_as_expected else end.masquerading
+    return "" if is_as_expected else _wrong_source(check, end)
+
+
+def _wrong_source(check: Check, end: TracedEnd) -> str:
+    if not check.kind.startswith((SOURCE, KEPT_SOURCE, OUTGOING)):
+        return end.masquerading
+    if end.source == check.request["source"]:
+        return f"no rule sets the source for {check.subject}. Check that the playbook gets this entry"
+    return f"another rule than that of {check.subject} sets the source: {end.masquerading}"

@@ -28,7 +28,7 @@ from ..export import Export, Item, family, plain, value
 from ..network import CLIENT, GATEWAY, PORT, Network, is_in
 from ..nodes import Node
 from ..settings import ScenarioError
-from .egress import EgressChecks
+from .egress import OUTGOING, EgressChecks
 from .open_ports import tested_ports
 
 _MAPPINGS = "calico_nat_floating_ip_mappings"
@@ -254,7 +254,7 @@ class CalicoChecks:
                        f"{protocol} {external} {port}",
                        {"source": outside, **(reply if is_open else {"dropped": True})})
         if self._has(external, "outgoing"):
-            checks.add(node, "floating IP as the source", external, network.places[internal], f"tcp {outside} {PORT}",
+            checks.add(node, OUTGOING, external, network.places[internal], f"tcp {outside} {PORT}",
                        {"source": internal, "replies_from": [f"{outside} {PORT}"], "client_addresses": [external]})
 
     def _why_no_pod_has(self, address: str) -> str:

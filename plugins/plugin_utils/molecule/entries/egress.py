@@ -28,8 +28,8 @@ from ..network import PORT, Network, is_in, pod_cidrs
 from ..nodes import Node
 from ..variables import UNDEFINED
 
-#: The kinds of the checks.
-SOURCE, KEPT_SOURCE = "source address", "kept source address"
+#: How the kinds of the checks begin in which an entry sets the source.
+SOURCE, KEPT_SOURCE, OUTGOING = "source address", "kept source address", "floating IP as the source"
 _EVERYWHERE = ("0.0.0.0/0", "::/0")
 #: The number of tested pods for each destination of an entry.
 _PODS = 2

@@ -5,7 +5,11 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.in_container import TracedEnd
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.causes import find_causes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.earlier import EarlierNode
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import find_nodes
@@ -113,3 +117,13 @@ def test_the_gateway_must_ask_for_an_announced_address_and_sees_an_outgoing_one(
     plan = plan_of(mapping=keys)
     assert [plan.network[node]["led_addresses"] for node in ("node1", "node2")] == [{}, led]
     assert sources(plan, "as the source") == seen
+
+
+@pytest.mark.parametrize(("source", "text"), [("10.244.1.7", "no rule sets the source for billing/*"),
+                                              ("192.0.2.11", "another rule than that of billing/* sets the source")])
+def test_the_cause_of_a_wrong_source_names_the_entry(source, text):
+    plan = plan_of(BILLING)
+    check = next(check for check in plan.checks.all if check.subject == "billing/*")
+    end = TracedEnd("", source, "198.51.100.10", 8080, "a pool", "")
+    [cause] = find_causes(plan, SimpleNamespace(ask=lambda *_question: [[end]]), [check]).values()
+    assert cause.text.startswith(text)
