@@ -113,7 +113,7 @@ def compare_egress(detection: Detection[EgressOptions], context: RunContext,
     try:
         result = compare(replace(detection, params=replace(options, named_pods=sources.named_pods)))
     except MissingAddressError as error:
-        if node.has(LOCAL_PODS) or any(rule.source_name == error.source for rule in rules):
+        if node.has(LOCAL_PODS) or any(rule.is_named(error.source) for rule in rules):
             context.warnings.append(EGRESS_ADDRESS_LOST.finding(
                 f"the node lacks the address {error.address} of an egress entry", [error.source], module=EGRESS_MODULE))
             return RunResult()
@@ -179,6 +179,6 @@ class _Sources:
 
     def _written(self, selector: str) -> set[str]:
         """Return the sources in the rules of a selector."""
-        networks = (ip_network(text) for rule in self._rules if rule.source_name == selector
+        networks = (ip_network(text) for rule in self._rules if rule.is_named(selector)
                     for text in networks_in(rule.sources))
         return {str(address) for network in networks if network.num_addresses <= _MOST_ADDRESSES for address in network}

@@ -41,6 +41,10 @@ class EgressRule(NamedTuple):
     #: An address or ``KEEP``. Empty if the node lacks the entry's address, so that the connections stay as they are.
     address: str
 
+    def is_named(self, source: str) -> bool:
+        """Return whether the rule is one of an entry with this key ``from``. Its comment can be shortened."""
+        return self.source_name == source[:_COMMENT_LENGTH]
+
 
 def render_part(family: str, rules: Sequence[EgressRule], pod_networks: Collection[str],
                 nodes: Collection[str]) -> NftTable | None:
