@@ -133,7 +133,8 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     audits = [_with_effects(audited, comparison, audits, node, comparisons) if comparison is diagnosed else audited
               for comparison, audited in zip(comparisons, audits)]
     audits = [*left_out, *(_with_writer(_with_follower(audited, node), node) for audited in audits)]
-    if audits and (unreported := [*_unreported(node.warnings, audits), *uncompared_parts(node, comparisons)]):
+    unreported: list[Message] = [*_unreported(node.warnings, audits), *uncompared_parts(node, comparisons)]
+    if audits and unreported:
         audits[0] = _with_warnings(audits[0], unreported)
     if not changes.problem or not any(audited.result.changed or audited.result.error or audited.alarms
                                       for audited in audits):

@@ -21,44 +21,33 @@ Saved files do not show which pod has an address. A difference then counts only 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import ExitStack, suppress
 from dataclasses import replace
 from ipaddress import ip_network
 from typing import Any, NamedTuple
 
-from ..agent.follow.sharing import FollowerState, ask_follower
-from ..agent.lock import locked
 from ..cluster.inside import ClusterAddresses
-from ..cluster.kinds import LOCAL_POD, markers
 from ..cluster.workloads import WORKLOADS
 from ..egress.entries import read_entries
 from ..egress.module import MissingAddressError, pods_of_selectors
 from ..egress.options import EgressOptions
-from ..egress.pods import LOCAL_PODS, PodResolver, read_bindings
-from ..egress.selection import SelectedPod, pod_selectors, selected_pods
-from ..felix.floating_ips.named_pods import followed_pods
+from ..egress.pods import LOCAL_PODS, PodResolver
+from ..egress.selection import SelectedPod
 from ..finding import BROKEN, Code
 from ..messages import first_names
-from ..netfilter.errors import NetfilterError
-from ..netfilter.kernel.programs import node_path
 from ..netfilter.nftables.egress_rules import EgressRule, rules_in
 from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of
 from ..node_state.part import Part
-from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection
 from ..reconcile.result import RunResult
-from ..state_dir import StateDir
-from .moved_pods import POD_MOVED, has_working_follower
+from .moved_pods import POD_MOVED
 
 EGRESS_ADDRESS_LOST = Code(
     "egress-address-lost", BROKEN, "the node has pods of an egress entry, and lacks the entry's address",
     "Give the node that address again, or correct the entry in node_egress")
 
-#: Seconds to wait for an update of the follower to end.
-_LOCK_TIME = 10.0
 #: A rule has the addresses of single pods. A larger network is an edit.
 _MOST_ADDRESSES = 4096
 
@@ -74,31 +63,6 @@ class PodEvidence(NamedTuple):
 
 POD_EVIDENCE: Part[PodEvidence] = Part("egress pods", "pods of egress entries", read=None, unknown=[],
                                        from_json=lambda fields: PodEvidence(*fields))
-
-
-def read_egress_pods(node: NodeState, params: Mapping[str, Any]) -> None:
-    """Read the rules of this node together with its pods, between two updates of the follower.
-
-    ``params``: those of the module. Call this before anything else reads rules. The comparison reports an error.
-    """
-    selectors, followed = pod_selectors(params["entries"]), {}
-    with suppress(NetfilterError), ExitStack() as stack:
-        if selectors and has_working_follower(node):
-            with suppress(NetfilterError):
-                stack.enter_context(locked(StateDir(node_path(params["state_dir"])), holder=None, wait=_LOCK_TIME))
-            followed = _pods_of_follower(selectors)
-        node.facts[POD_EVIDENCE.key] = PodEvidence(read_bindings(), followed)
-        for family in node.families():
-            node.own_table(family)
-        if selectors:
-            node.read(LOCAL_PODS)
-
-
-def _pods_of_follower(selectors: Sequence[str]) -> dict[str, list[SelectedPod]]:
-    answer = ask_follower(EGRESS_MODULE, with_objects=True)
-    pods = (answer.objects or {}).get(LOCAL_POD) if answer.state == FollowerState.CURRENT else None
-    directory = None if pods is None else followed_pods([*pods, *markers([LOCAL_POD])])
-    return {} if directory is None else selected_pods(directory, selectors)
 
 
 def compare_egress(detection: Detection[EgressOptions], context: RunContext,
@@ -130,6 +94,12 @@ def compare_egress(detection: Detection[EgressOptions], context: RunContext,
         "and the saved files do not show which pods the node had. metal.nodenet.collect saves that"))
 
 
+def _sources_with_families(options: EgressOptions, context: RunContext) -> set[tuple[str, str]]:
+    """Return the key ``from`` of each entry with each family in which it can have rules."""
+    return {(entry.source, family) for entry in read_entries(options.entries or (), [])
+            for family in context.families() if family in entry.families}
+
+
 class _Sources:
     """The addresses of the pods that the entries name. Raises ``NetfilterError`` and ``ValueError``."""
 
@@ -151,8 +121,7 @@ class _Sources:
         # Only a pod that no run has seen may be any pod at its address.
         self._bound, self._new = (PodResolver(local, self._inside, self._bindings, may_bind)
                                   for may_bind in (False, True))
-        with_rules = {(entry.source, family) for entry in read_entries(options.entries or (), [])
-                      for family in context.families() if family in entry.families}
+        with_rules = _sources_with_families(options, context)
         for selector, pods in selected.items():
             addresses, uncompared = self._addresses_of(
                 selector, [pod for pod in map(SelectedPod._make, pods) if pod.node == name])

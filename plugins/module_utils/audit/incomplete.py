@@ -70,9 +70,7 @@ def audit_incomplete(comparison: Comparison, node: NodeState,
 
 def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[RunResult, list[Finding]] | None:
     if not isinstance(comparison.params, ProxyParams):
-        reason = _lacking_own_table(comparison, node)
-        if not reason and isinstance(comparison.params, CalicoOptions):
-            reason = _lacking_calico_rules(comparison, node) or _converted_calico_rules(comparison, node)
+        reason = _lacking_rules_of_entries(comparison, node)
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
@@ -98,6 +96,13 @@ def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[R
             findings += _diagnose(params, objects or (), node, ports, cluster, summary)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
     return RunResult(not_compared=". ".join(reasons)), findings
+
+
+def _lacking_rules_of_entries(comparison: Comparison, node: NodeState) -> str:
+    reason = _lacking_own_table(comparison, node)
+    if reason or comparison.module.name == EGRESS_MODULE:
+        return reason
+    return _lacking_calico_rules(comparison, node) or _converted_calico_rules(comparison, node)
 
 
 def _lacking_own_table(comparison: Comparison, node: NodeState) -> str:

@@ -178,7 +178,7 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
             note_pods(kernel)
         kernel.facts[FOLLOWER.key] = read_follower(kernel, state_dirs[0] if state_dirs else request.state_dir)
         if (egress := request.modules.get(EGRESS_MODULE)) and not egress["saves"]:
-            from ..audit.egress import read_egress_pods
+            from .egress_pods import read_egress_pods
 
             read_egress_pods(kernel, egress)
     if request.workloads:

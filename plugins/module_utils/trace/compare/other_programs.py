@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from functools import cached_property
 
 from ...netfilter.errors import NetfilterError
-from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
+from ...netfilter.nftables.own_table import is_own_table
 from ..evaluate.path import trace
 from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
@@ -35,7 +35,7 @@ _STEPS_PER_OUTCOME = 10_000
 
 def is_own_chain(table: str, chain: str) -> bool:
     """Return whether a chain is one of kube-proxy, of Felix or of the collection's own table."""
-    return table.endswith("kube-proxy") or table.rpartition(" ")[2] == OWN_TABLE or bool(_has_own_name(chain))
+    return table.endswith("kube-proxy") or is_own_table(table) or bool(_has_own_name(chain))
 
 
 def foreign_rules(rules: RuleSet) -> Iterator[str]:
