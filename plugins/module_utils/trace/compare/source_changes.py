@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from ...netfilter.nftables import own_table
-from ..model.ranges import intersect
+from ..model.ranges import intersect, only
 from ..model.values import address_range
 from .chosen_sources import Connections, SourceChoices, changes_choices
 from .claims import floating_ips_in
@@ -70,8 +70,10 @@ class SourceChanges:
             old, new = self.before.deciding(connections), self._after.deciding(connections)
             entries = list(dict.fromkeys(choice.entry for choice, _part in (*old, *new)))
             taken = [part for choice, part in new if choice.entry not in self.before.entries]
+            # The rule for a pod that reaches its own floating IP also matches packets that never leave the pod.
+            in_pod = [Connections(connections.sources, connections.sources)] if only(connections.sources) else []
             self._known[connections] = ChosenParts(
-                connections.without(part for _choice, part in (*old, *new)),
+                connections.without([*in_pod, *(part for _choice, part in (*old, *new))]),
                 [entry for entry in entries if entry in self._changed] or entries,
                 [(choice.entry, rest) for choice, part in old if choice.entry in self._removed
                  for rest in part.without(taken)])

@@ -7,16 +7,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import product
 
 from ...messages import one_line, short_repr
 from ...netfilter.errors import NetfilterError
 from ...netfilter.nftables.listing import element_text
 from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.own_table import is_own_table
 from ..model.host import Host
 from ..model.packets import Branch
 from ..model.ranges import ANY, interface_names, union
-from ..model.rules import LATE_FORWARD, LATE_PREROUTING, BaseChain, Rule, unreadable_rule
+from ..model.rules import LATE_FORWARD, LATE_PREROUTING, NO_MATCH, BaseChain, Rule, RuleVerdict, unreadable_rule
 from ..model.values import address_number
 from .network_index import NetworkIndex
 from .nftables_rules import RuleParser
@@ -74,7 +76,10 @@ class NftablesTable:
         """Return what a rule means."""
         if rule not in self._compiled:
             try:
-                self._compiled[rule] = (RuleParser(rule, self._sets, self._host, self._bridge).rule(),)
+                parsed = RuleParser(rule, self._sets, self._host, self._bridge).rule()
+                if is_own_table(self._name):
+                    parsed = Rule((), (partial(_without_needless_parts, parsed),))
+                self._compiled[rule] = (parsed,)
             except (ValueError, LookupError):
                 self._compiled[rule] = (unreadable_rule(rule),)
         return self._compiled[rule]
@@ -132,6 +137,14 @@ class NftablesTable:
         """Return the addresses that an expanded rule translates to. None stands for several or unknown ones."""
         found = _translation(rule)
         return () if found is None else list(map(_number, _new_addresses(rule[found.end():]))) or [None]
+
+
+def _without_needless_parts(rule: Rule, branch: Branch) -> list[RuleVerdict]:
+    """Keep packets together if none matches. Otherwise each egress entry would divide them by its pods."""
+    verdicts = rule.run(branch)
+    if all(verdict.name == NO_MATCH for verdict in verdicts):
+        return [verdicts[-1]._replace(branch=branch)]
+    return verdicts
 
 
 def _number(address: str) -> int | None:
