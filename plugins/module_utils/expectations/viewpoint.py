@@ -58,13 +58,14 @@ def viewpoint_of(network: Network, layout: ClusterLayout, node: str, request: Ex
 def with_ended_pods(view: Viewpoint, node: NodeState, request: ExpectationRequest) -> Viewpoint:
     """Add the addresses of clients that the node no longer has there. ``egress_nat`` decides that in the same way."""
     own = [pod for pod in map(SelectedPod._make, request.named_clients) if pod.node == view.node]
-    addresses = sorted({address for pod in own for address in pod.addresses})
-    ended = {*absent_pods(node, addresses, needs_all=True)} if own else set()
-    if own and node.is_live:
-        with suppress(NetfilterError):
-            resolver = PodResolver(node.read(LOCAL_PODS), ClusterAddresses(), read_bindings(), may_bind=True)
-            ended.update({*addresses}.difference(*map(resolver.addresses_of, own)))
-    return view._replace(ended_pods=ended)
+    if not own:
+        return view
+    addresses = {address for pod in own for address in pod.addresses}
+    with suppress(NetfilterError):
+        if node.is_live and (visible := node.read(LOCAL_PODS)):
+            resolver = PodResolver(visible, ClusterAddresses(), read_bindings(), may_bind=True)
+            return view._replace(ended_pods=addresses.difference(*map(resolver.addresses_of, own)))
+    return view._replace(ended_pods={*absent_pods(node, sorted(addresses), needs_all=True)})
 
 
 def _own_networks(network: Network, family: str, outer: Sequence[str]) -> Iterator[str]:
