@@ -47,7 +47,7 @@ items:
       - kind: ServiceAccount
         name: nodenet-follow
         namespace: kube-system
-  # Only for floating IPs. Pods can have secrets in their environment variables.
+  # Only for floating IPs and egress entries. Pods can have secrets in their environment variables.
   - apiVersion: rbac.authorization.k8s.io/v1
     kind: ClusterRole
     metadata:

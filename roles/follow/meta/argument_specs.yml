@@ -4,8 +4,8 @@ argument_specs:
     short_description: Keep a node's NAT rules up to date with the cluster
     description:
       - Installs a systemd service that watches the API server, and updates the rules when services, endpoints
-        and the pods of floating IPs change. It uses the options that were applied last with C(kube_nat_remember) or
-        C(calico_nat_remember). Beside kube-proxy, it updates only Calico's rules.
+        and the pods of floating IPs or egress entries change. It uses the options that were applied last with
+        C(kube_nat_remember) or C(calico_nat_remember). Beside kube-proxy, it updates all but the rules of Services.
     author:
       - The metal.nodenet authors
     options:
