@@ -81,4 +81,4 @@ def test_nothing_is_left_after_the_removal(cluster):
     assert_only_masquerading(cluster)
     for name in cluster.nodes:
         assert "nodenet" not in cluster.exec(name, "nft", "list", "tables")
-        assert FLOATING_IPS[0] not in cluster.exec(name, "sh", "-c", "ip neighbour show proxy; ip route")
+        assert FLOATING_IPS[0] not in cluster.exec(name, "sh", "-c", "ip neighbour show proxy; ip route").split()
