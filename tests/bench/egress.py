@@ -1,14 +1,15 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Compare ``egress_nat`` with ``floating_ip``: ``python tests/bench/egress.py [WAY …]`` (as root).
+"""Compare ``egress_nat`` with ``floating_ip``: ``python tests/bench/egress.py [WAY[:CASE] …]`` (as root).
 
 200 entries select the 2,000 pods of 200 namespaces. In the case ``spread``, these are on 20 Nodes, and the 100 of the
 measured node have network namespaces. In the case ``one node``, that node gets rules for all, and has no namespaces.
 The same runs write 50 floating IPs with fixed addresses, which need no export.
 
 The ways are ``module`` for the node's part alone, ``task`` for a play with one task, and ``role`` for the role node.
-The figures of ``module`` are medians. The exit status is 1 if a run takes more than twice the time of the floating IPs.
+The default is ``module role:spread``. The figures of ``module`` are medians. The exit status is 1 if a run takes more
+than twice the time of the floating IPs.
 """
 
 from __future__ import annotations
@@ -154,23 +155,24 @@ class Case:
         return times
 
 
-def medians(way):
+def medians(way, names):
     """Return seconds and CPU seconds by run and case. The cases take turns, because the speed of a machine varies."""
     rounds = {}
     for _round in range(WAYS[way]):
         with ExitStack() as cleanup:
-            cases = {name: Case(cleanup, name) for name in (BASE, *CASES)}
+            cases = {name: Case(cleanup, name) for name in (BASE, *names)}
             for run, kind in RUNS.items():
                 for name, case in cases.items():
                     rounds.setdefault((run, name), []).append(case.measure(way, *kind))
     return {key: tuple(map(median, zip(*times))) for key, times in rounds.items()}
 
 
-def main(ways):
+def main(arguments):
     print(ROW.format("way", "run", "case", "seconds", "CPU", "ratio", ""))
     is_exceeded = False
-    for way in ways:
-        results = medians(way)
+    for argument in arguments:
+        way, _colon, only = argument.partition(":")
+        results = medians(way, [only] if only else list(CASES))
         for (run, name), (seconds, cpu) in results.items():
             ratio = seconds / results[run, BASE][0]
             is_exceeded |= ratio > MOST_RATIO
@@ -180,4 +182,4 @@ def main(ways):
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:] or list(WAYS)))
+    sys.exit(main(sys.argv[1:] or ["module", "role:spread"]))
