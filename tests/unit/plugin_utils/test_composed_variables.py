@@ -79,6 +79,18 @@ def test_a_message_names_the_variable_of_an_entry(message, expected):
     assert joined.name_variables(message) == expected
 
 
+def test_entries_with_another_source_know_the_networks_that_other_modules_are_given():
+    pools = [{"cidr": "10.245.0.0/16", "masquerade": True}, {"cidr": "198.51.100.0/24"}]
+    mapping = {"external": "192.0.2.25", "endpoint": "mail/smtp-0"}
+    given = {"calico_nat_masq_pools__jobs": pools, "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]},
+             "node_egress": [{"from": "mail/*", "address": "keep"}], MAPPINGS: [mapping]}
+    assert "pod_networks" not in audit_options("floating_ip", variables(given)).values
+    given.update({MAPPINGS: [{**mapping, "outgoing": True}], "node_pod_networks": ["10.9.0.0/16"]})
+    for module in ("floating_ip", "egress_nat"):
+        assert audit_options(module, variables(given)).values["pod_networks"] == [
+            "10.9.0.0/16", "10.244.0.0/16", "10.245.0.0/16"]
+
+
 def test_two_kinds_of_input_name_both_variables():
     joined = audit_options("floating_ip", variables({f"{MAPPINGS}__a": [], "calico_nat_floating_ip_objects__b": []}))
     assert joined.name_variables("parameters are mutually exclusive: mappings|objects|cluster").startswith(

@@ -15,12 +15,15 @@ from functools import cache
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, is_blank
+from ....module_utils.cluster.lenient import list_or_empty, mappings_among, value_at
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.commands.internal_options import INTERNAL_OPTIONS
+from ....module_utils.felix.ip_pools import read_pools
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
 from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
@@ -334,7 +337,21 @@ def _role_options(module: str, variables: Variables, without: Collection[str] = 
     values = Options(_with_a_value(values), sources).given(module).values
     if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
         values["cluster"] = _cluster_files(sources["cluster"], values["cluster"], variables)
+    needs_networks = values.get("entries") or any(raw.get("outgoing") for raw in mappings_among(values.get("mappings")))
+    if needs_networks and (listed := _listed_pod_networks(variables)):
+        values["pod_networks"] = [*check_type_list(values.get("pod_networks", [])), *listed]
     return Options(values, sources), blanks
+
+
+def _listed_pod_networks(variables: Variables) -> list[str]:
+    """Return the networks of pods that other modules are given. A pool without masquerading can have servers."""
+    spec = ARGUMENTS["calico_masq"]["argument_spec"]["pools"]
+    networks = [*list_or_empty(value_at(variables.read("kube_nat_detect_local"), "cidrs"))]
+    # Those modules report invalid ones.
+    with suppress(ValueError, TypeError):
+        pools = read_pools(_option_value(["calico_nat_masq_pools"], variables, spec).value or ())[0]
+        networks += [pool.network.text for pool in pools if pool.masquerade and not pool.lb_only]
+    return sorted({str(network) for network in networks if not str(network).endswith("/0")})
 
 
 def _with_playbook_switch(names: list[str], variables: Variables) -> list[str]:
