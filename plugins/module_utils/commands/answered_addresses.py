@@ -5,18 +5,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from ..cluster.input import cluster_objects
 from ..felix.floating_ips.link_answers import LinkAnswer, ask_links, with_old_nodes
 from ..felix.floating_ips.objects import named_mappings
 from ..felix.options import FloatingIPOptions
 from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.own_table import TABLE, announced_in
+from ..netfilter.nftables.own_table import announced_in
 from ..node_state.parts.announcements import ANNOUNCEMENTS
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
-from ..reconcile.node_rules import nftables_tables
+from ..reconcile.own_table.dataplane import OwnTablePlan
+from ..reconcile.states import ModuleOptions
 
 #: Each takes a second. In that time, the same task can withdraw the address on its old node.
 _ATTEMPTS = 5
@@ -31,17 +32,20 @@ def answers_for_verdict(planned: NodeState, floating_ips: Iterable[str],
     if options is None:
         kept = [announcement.address for announcement in planned.read(ANNOUNCEMENTS) if announcement.is_complete]
         return ask_links(planned, floating_ips, kept)
-    desired = {address for family in planned.families()
-               for address in announced_in(nftables_tables(planned, family, [TABLE]).get(TABLE))}
+    desired = {address for family in planned.families() for address in announced_in(planned.own_table(family))}
     return _with_moved_pods(planned, ask_links(planned, floating_ips, desired), options)
 
 
-def refuse_answered(addresses: Collection[str], options: FloatingIPOptions, context: RunContext) -> None:
-    """Raise ``NetfilterError`` if a user's task must not begin to announce these addresses.
+def refuse_answered(options: ModuleOptions, context: RunContext) -> None:
+    """Raise ``NetfilterError`` if a user's task must not begin to announce an address.
 
     A task does not know what it does on other nodes. If the pod of a mapping has come here from the Node that answers,
     that Node serves nobody, so this is only a warning.
     """
+    addresses = [place.address for plan in context.companion_plans if isinstance(plan, OwnTablePlan)
+                 for place in plan.announcements.beginning]
+    if not (addresses and context.node.is_live and isinstance(options, FloatingIPOptions)):
+        return
     taken: list[LinkAnswer] = []
     for _attempt in range(1 if options.check_mode else _ATTEMPTS):
         taken = [answer for answer in ask_links(context.node, (), addresses)

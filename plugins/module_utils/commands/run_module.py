@@ -160,8 +160,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
-    if options.default_refusal is not None:
-        context.check_harm = _refuse_harm
+    context.check_harm = partial(_refuse_harm, options, open_results is None)
     offer_last_rules(definition, options, context.node)
     effects: dict[str, Any] = {}
     try:
@@ -192,11 +191,17 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     return {**_as_json(definition.name, result, options), **effects, **_offer_field(context)}
 
 
-def _refuse_harm(plan: RunPlan, context: RunContext) -> None:
-    # A run without changes loads no code that compares traffic.
-    from .default_refusal import refuse_harm
+def _refuse_harm(options: ModuleOptions, is_own_task: bool, plan: RunPlan, context: RunContext) -> None:
+    """Raise ``NetfilterError`` for what a user's task refuses. A role has the verdict for that."""
+    if options.default_refusal is not None:
+        # A run without changes loads no code that compares traffic.
+        from .default_refusal import refuse_harm
 
-    refuse_harm(plan, context)
+        refuse_harm(plan, context)
+    if is_own_task and any(context.companion_plans) and (options.refuse is None or options.refuse):
+        from .answered_addresses import refuse_answered
+
+        refuse_answered(options, context)
 
 
 def _offer_field(context: RunContext) -> dict[str, Any]:

@@ -76,8 +76,10 @@ def ask_links(node: NodeState, floating_ips: Iterable[str], desired: Collection[
     network = node.read(NETWORK)
     places = [place for address in addresses
               if (place := place_towards(network, address) if address in announced else _open_place(node, address))]
-    asked = [place for place in places if asks_again or place.address not in current.intersection(desired)]
-    others, error = _other_machines(network, asked, any(place.address in desired for place in asked))
+    wanted = {*desired} if asks_again else {*desired} - current
+    asked = [place for place in places if place.address in wanted or (
+        place.address not in desired and _open_place(node, place.address))]
+    others, error = _other_machines(network, asked, bool(wanted))
     return [LinkAnswer(place.address, place.link, _own_macs(network, place.link), place.address in current,
                        place.address in desired, others.get(place.address), error if place in asked else "",
                        others.get(place.address) == [] and place.address not in desired and _is_routed(node, place))

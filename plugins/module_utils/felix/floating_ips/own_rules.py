@@ -18,6 +18,7 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 
 from ...cluster.inside import ClusterAddresses
+from ...netfilter.model import IPV4
 from ...netfilter.nftables import own_table
 from ...netfilter.nftables.model import NFT_FAMILIES, NftChain, NftSet, NftTable
 from ...netfilter.nftables.own_table import announced_in, base_chain, rules_of, set_of_addresses
@@ -54,9 +55,11 @@ def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Coll
         chains[own_table.FIP_SNAT] = base_chain("nat", "postrouting", _SNAT_PRIORITY, snat)
     if announced:
         sets[own_table.FIP_ANNOUNCED] = set_of_addresses(family, announced)
-        # Packets that belong to no tracked connection are not translated, and would circle.
+        # Packets that belong to no tracked connection are not translated, and would circle. Neighbour discovery is
+        # untracked, and the kernel answers it instead of forwarding it.
+        match = "" if family == IPV4 else " ct state != untracked"
         chains[own_table.FIP_FORWARD] = base_chain("filter", "forward", _FORWARD_PRIORITY,
-                                                   [f"{ip} daddr @{own_table.FIP_ANNOUNCED} drop"])
+                                                   [f"{ip} daddr @{own_table.FIP_ANNOUNCED}{match} drop"])
     return NftTable(sets, chains) if chains else None
 
 

@@ -30,11 +30,6 @@ _OLD_SYSCTLS = "announcement-sysctls"
 _LABEL = "announcements"
 
 
-def has_announcements(node: NodeState) -> bool:
-    """Return whether a node is known to announce any address, or to have a rest of that."""
-    return bool(node.read(ANNOUNCEMENTS))
-
-
 def missing_announcements(addresses: Sequence[str]) -> list[str]:
     """Return a description of each address of a marker that this node does not announce on the right link."""
     plan = AnnouncementPlan(KernelState(), addresses, FAMILIES, lambda _warning: None)

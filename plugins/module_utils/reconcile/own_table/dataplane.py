@@ -117,7 +117,8 @@ class OwnTablePlan(NftablesPlan):
         self.module, self._record, self._address_names = module, record, address_names
         families = list(self.tables) if module == FLOATING_IP_MODULE else []
         addresses = [address for family in families for address in announced_in(self.tables[family].after)]
-        self.announcements = AnnouncementPlan(context.node, addresses, families, context.warn_instead_of_refusing())
+        self.announcements = AnnouncementPlan(context.node, addresses, families, context.warn_instead_of_refusing(),
+                                              gives_way=not context.has_current_objects)
 
     def __bool__(self) -> bool:
         return super().__bool__() or bool(self.announcements)

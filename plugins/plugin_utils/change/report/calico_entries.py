@@ -38,7 +38,7 @@ def floating_ip_entry(floating: FleetFloatingIP, verdict: Verdict, rows: Sequenc
     sign, detail, shows_hosts = _movement(floating)
     warning = _floating_ip_warning(floating)
     reasons = [harm.reason for harm in verdict.harms_of([floating.address], hosts)
-               if harm.risk == Risk.LOSS and not harm.connections and not harm.mapping_key]
+               if harm.risk == Risk.LOSS and not (harm.connections or harm.mapping_key or harm.of_node)]
     effects = _lost_lines(floating, rows, hosts)
     effects = effects or [EffectLine(reason, True) for reason in dict.fromkeys(reasons) if reason not in warning]
     if not floating.before:

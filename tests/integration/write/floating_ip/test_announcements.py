@@ -14,7 +14,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.ann
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.own_table.announcements import (
     AnnouncementPlan,
-    has_announcements,
     missing_announcements,
 )
 from support.harness.waiting import wait_until
@@ -41,7 +40,7 @@ def announce(node, addresses):
     def run():
         carry_out(addresses)
         assert not AnnouncementPlan(KernelState(), addresses, FAMILIES, None)
-        assert has_announcements(KernelState()) == bool(addresses)
+        assert [announcement.address for announcement in KernelState().read(ANNOUNCEMENTS)] == addresses
 
     node.run_inside(run)
 
