@@ -38,8 +38,8 @@ def export(folder, pod_on):
 
 
 def task(link, number, folder, check=False, **options):
-    return link.machines[number - 1].module(check, floating_ip, mappings=NAMED, node_name=f"node{number}",
-                                            cluster=str(folder / "cluster.json"), **options)
+    return link.machines[number - 1].module(check, floating_ip, node_name=f"node{number}",
+                                            cluster=str(folder / "cluster.json"), **{"mappings": NAMED, **options})
 
 
 def hold(machine, address):
@@ -76,13 +76,13 @@ def test_a_task_waits_for_the_old_node_and_warns_if_that_is_left_out(link, tmp_p
     assert answering(link) == [2]
 
 
-def test_an_announced_address_is_no_loss_and_needs_no_answer_outside_the_subnet(link):
+def test_an_announced_address_is_no_loss_and_needs_no_answer_outside_the_subnet(link, tmp_path):
+    export(tmp_path, pod_on=1)
     node = link.machines[0]
     node.ip("route", "add", "default", "via", "192.0.2.1")
-    mappings = [{"external": ADDRESSES[1], "internal": "fd00::25", "announce": True},
-                {"external": "203.0.113.10", "internal": "10.244.1.25", "announce": True}]
-    assert node.module(True, floating_ip, mappings=mappings, refuse=[])["traffic"]["losses"] == 0
-    assert node.module(False, floating_ip, mappings=mappings, refuse=[])["changed"]
+    options = {"mappings": [NAMED[1], {**NAMED[0], "external": "203.0.113.10"}], "refuse": []}
+    assert task(link, 1, tmp_path, True, **options)["traffic"]["losses"] == 0
+    assert task(link, 1, tmp_path, **options)["changed"]
 
     def give_up():
         asked = {answer.address: answer.others for answer in ask_links(KernelState(), (), ())}
@@ -100,7 +100,7 @@ def test_healing_announces_only_when_the_other_machine_has_stopped(link, tmp_pat
     hold(link.machines[2], ADDRESSES[0])
 
     def is_announced_after_healing():
-        print(agent.ok("heal"))
+        agent.ok("heal")
         return ADDRESSES[0] in node.ip("neigh", "show", "proxy")
 
     assert not is_announced_after_healing()
