@@ -138,6 +138,7 @@ PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 #: Version 5 adds topics, such as the age of kube-proxy's rules.
 #: Version 6 adds ``seen_as`` and the sources of connections to the expectations, each with a default.
+#: It also adds the topic ``announcements``.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict, dict, dict],
                       key="verify_format")
 COMMAND_LOG = Format("log of commands")
