@@ -164,7 +164,7 @@ WRITE_RESULT = Format("result of a write", [
 #: Version 5 adds the options of the last run to the facts about earlier runs.
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
 #: Version 7 adds ``is_of_sidecar`` to the ports of pods. Where it is missing, a port is of an ordinary container.
-#: Version 8 adds the announcements. Where they are missing, they read as unknown.
+#: Version 8 adds the announcements, and the pods of egress entries. Where they are missing, they read as unknown.
 COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict, dict, dict])
 #: The statistic ``nodenet_review_plan``. The plan in it has its own version.
 #: Version 2 adds ``versions`` and ``snapshot.objects_sha256`` to that plan, and leaves out its verdict.

@@ -69,7 +69,9 @@ def apply(tmp_path):
 @pytest.mark.slow
 def test_all_modules_share_one_read(nft_node, shims):
     shims.add("iptables-save", 'echo "save $*" >> "$HERE/calls"; exec "$REAL" "$@"')
-    found = ask(nft_node, request(objects("10.244.1.5"), ARGUMENTS), environment=shims.environment)["modules"]
+    asked = request(objects("10.244.1.5"), ARGUMENTS)
+    asked.modules["egress_nat"]["entries"] = [{"from": "10.244.1.0/24", "to": ["198.51.100.10"], "address": "keep"}]
+    found = ask(nft_node, asked, environment=shims.environment)["modules"]
     assert [name for name, result in found.items() if result["changed"]] == list(ARGUMENTS)
     assert [line.strip() for line in shims.log("calls") if "version" not in line] == ["save"]
 
