@@ -15,7 +15,7 @@ from ..netfilter.nftables import own_table
 from ..netfilter.nftables.egress_rules import KEEP, rule_in
 from ..trace.evaluate.connection import Exchange, place_of
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.packets import Step
+from ..trace.model.packets import Branch, Step
 from ..trace.model.ranges import Ranges, intersect
 from ..trace.model.rules import ACCEPT, DNAT, NOTRACK, REJECT, SNAT, UNKNOWN
 from ..trace.model.values import network_ranges
@@ -105,6 +105,11 @@ def translator(exchange: Exchange) -> str:
         return ""
     step = exchange.last_step(DNAT)
     return _owner(step) if step and step.table else BY_SERVICE
+
+
+def leaves_with_floating_ip(request: Branch) -> bool:
+    """Return whether ``outgoing`` sets the source. The network leads that address to the node, which never has it."""
+    return any(step.effect == SNAT and _is_own(step, own_table.FIP_OUTGOING) for step in request.all_steps())
 
 
 def _owner(step: Step) -> str:

@@ -40,7 +40,7 @@ from .bridges import absent_pods, hairpin_stop, unseen_pods
 from .connections import ExpectedConnection
 from .expectation import NODES, PODS, as_address
 from .layout import ClusterLayout, of_family
-from .reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
+from .reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, leaves_with_floating_ip, translator
 from .results import Arrival, BothSides, Fate, Handover, Target, Way
 
 #: No further trace begins after so many seconds.
@@ -250,7 +250,7 @@ class FamilyTracer:
         way = way._replace(handover=handover, is_sent_back=is_transit and not branch.original)
         if way.fate != Fate.PASSES:
             return way
-        if branch.new_source and not intersect(packets.source, side.local):
+        if branch.new_source and not intersect(packets.source, side.local) and not leaves_with_floating_ip(branch):
             return way._replace(fate=Fate.UNANSWERED,
                                 reason=f"replies go to {branch.new_source}, which the node does not have")
         is_elsewhere = any(nodes) or rules.surroundings.place_of(packets.destination) != PodPlace.UNKNOWN

@@ -174,3 +174,15 @@ def test_the_review_and_the_audit_compare_the_source(site):
     site.run("verify", "--limit=node1", nodenet_connect=True).failed("Broken: node1")
     texts = str(site.fleet.read("reports/verify.json")["findings"])
     assert f"the server sees {OTHER[4]}" in texts and f"was seen with {OTHER[4]} instead of {OWN[4]}" in texts
+
+
+@pytest.mark.play
+def test_a_pod_that_leaves_with_its_floating_ip_gets_its_replies(site):
+    """The node never has that address."""
+    address = INTERNAL[4].format(25)
+    site.set([{"from": "shop/pod1", "to": target(FAR[4], 5432), "seen_as": address}], node_calico_nat=True,
+             calico_nat_masq=False, calico_nat_service_loop_block=False,
+             calico_nat_floating_ip_mappings=[{"external": address, "endpoint": "shop/pod1", "announce": True,
+                                               "outgoing": True}])
+    assert "1 expectation: 1 met" in site.run("role", "--check", "--limit=node1").ok().flat
+    assert "1 expectation: 1 works" in site.run("role", "--limit=node1").ok().flat
