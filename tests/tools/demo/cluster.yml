@@ -5,9 +5,11 @@ items:
   - apiVersion: v1
     kind: Node
     metadata: {name: node1}
+    spec: {podCIDRs: [10.244.1.0/24]}
   - apiVersion: v1
     kind: Node
     metadata: {name: node2}
+    spec: {podCIDRs: [10.244.2.0/24]}
   - apiVersion: v1
     kind: Service
     metadata: {namespace: shop, name: web}

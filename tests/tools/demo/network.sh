@@ -4,7 +4,7 @@
 #   outside ---- router ---- node1 ---- pods web-1 and job
 #                       \--- node2 ---- pod web-2
 #
-# The router sends the service addresses to node1, and a floating IP to each node. It has no route to pods.
+# The router sends the service addresses and a floating IP to node1. It has no route to pods.
 set -eu
 
 for name in outside router node1 node2 web-1 web-2 job; do
@@ -24,7 +24,6 @@ link add node1 up master lan type veth peer name eth0 netns node1
 link add node2 up master lan type veth peer name eth0 netns node2
 route add 10.96.0.0/12 via 192.0.2.11
 route add 198.51.100.11 via 192.0.2.11
-route add 198.51.100.12 via 192.0.2.12
 END
 
 # connect NAMESPACE ADDRESS GATEWAY

@@ -25,16 +25,17 @@ FILES = HERE.parents[2] / "playbooks/files"
 ANSIBLE = {"ANSIBLE_DISPLAY_OK_HOSTS": "false", "ANSIBLE_DISPLAY_SKIPPED_HOSTS": "false", "ANSIBLE_NOCOWS": "true",
            "ANSIBLE_CALLBACK_RESULT_FORMAT": "yaml", "ANSIBLE_FORCE_COLOR": str(sys.stdout.isatty())}
 SERVERS = ("outside", "web-1", "web-2")
+FLOATING_IP = "[{external: 192.0.2.25, internal: 10.244.2.11, announce: true, outgoing: true, ports: [8080]}]"
 #: The file, and the old and new text of each edit.
 WINDOW = [("cluster.yml", "[10.244.1.11]", "[10.244.2.11]"),
           ("inventory.yml", "masquerade: false", "masquerade: true"),
-          ("inventory.yml", "mappings: []", "mappings: [{external: 198.51.100.12, internal: 10.244.2.11}]"),
+          ("inventory.yml", "mappings: []", "mappings: " + FLOATING_IP),
           ("inventory.yml", "block_cidrs: []", "block_cidrs: [10.96.0.0/12, 203.0.113.0/24]")]
 CORRECTION = [("inventory.yml", "10.96.0.0/12, 203.0.113.0/24]", "10.96.0.0/12]")]
 #: No review can know that nothing listens in the pod job.
 DEAD_ENDPOINT = [("cluster.yml", "[10.244.2.11]", "[10.245.1.11]")]
-#: The client's error if a packet circles until its TTL ends, or if it is dropped.
-LOOPS, IS_DROPPED = "No route to host", "timed out"
+#: The client's error if a packet circles until its TTL ends, if it is dropped, or if nobody has its address.
+LOOPS, IS_DROPPED, IS_UNUSED = "No route to host", "timed out", "no reply"
 
 
 class Connection(NamedTuple):
@@ -48,9 +49,10 @@ class Connection(NamedTuple):
 
 
 CONNECTIONS = [Connection("the Service shop/web", "outside", "10.96.0.80:80", "web-1", "web-2"),
-               Connection("a pod to the outside", "web-2", "203.0.113.10:8080", "192.0.2.12", "192.0.2.12"),
                Connection("a pod of the second pool", "job", "203.0.113.10:8080", IS_DROPPED, "192.0.2.11"),
-               Connection("the floating IP of node2", "outside", "198.51.100.12:8080", LOOPS, "web-2"),
+               Connection("the floating IP of web-2", "outside", "192.0.2.25:8080", IS_UNUSED, "web-2"),
+               Connection("another port of it", "outside", "192.0.2.25:8081", IS_UNUSED, IS_DROPPED),
+               Connection("web-2 to the outside", "web-2", "203.0.113.10:8080", "192.0.2.12", "192.0.2.25"),
                Connection("an unused service address", "outside", "10.96.0.99:80", LOOPS, IS_DROPPED)]
 
 
@@ -134,9 +136,11 @@ def connect(is_changed: bool) -> None:
         expected = connection.after if is_changed else connection.before
         done = subprocess.run(["ip", "netns", "exec", connection.client, sys.executable, FILES / "service_client.py",
                                f"http://{connection.destination}", "--times=1",
-                               f"--timeout={1 if expected == IS_DROPPED else 20}"],
+                               f"--timeout={1 if expected in (IS_DROPPED, IS_UNUSED) else 20}"],
                               capture_output=True, text=True, timeout=60, check=False)
-        answer = done.stdout.strip().replace(" (1)", "").replace(f"[Errno 113] {LOOPS}", "the packet runs in a loop")
+        answer = done.stdout.strip().replace(" (1)", "")
+        if expected == LOOPS:
+            answer = answer.replace(f"[Errno 113] {LOOPS}", "the packet runs in a loop")
         print(f"  {connection.title:<26} {answer}", flush=True)
         if expected not in done.stdout:
             sys.exit(f"Expected: {expected}")
