@@ -22,7 +22,7 @@ from support.networks.reviewed_site import Site
 PAGES = ["preview.md"]
 #: The test in tests/lab that runs each page, or each of its sections.
 LAB_PAGES = {"runbook.md": "test_recipes.py", "guide/recipes.md": "test_recipes.py",
-             "troubleshooting.md": "test_troubleshooting.py"}
+             "troubleshooting.md": "test_troubleshooting.py", "follow.md": "test_follow_migration.py"}
 
 
 @pytest.mark.play
