@@ -95,7 +95,5 @@ nav:
       - Design notes: develop/design-notes.md
       - Extend and debug: develop/extending.md
       - Budgets: develop/budgets.md
-      - Real programs: develop/real-programs.md
-      - Lives of a fleet: develop/lives.md
-      - Months: develop/month.md
+      - Tests with real programs: develop/tests.md
       - Scenarios: scenarios.md

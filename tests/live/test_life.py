@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""One short life of a fleet. ``make fuzz`` runs random ones: see docs/develop/lives.md."""
+"""One short life of a fleet. ``make fuzz`` runs random ones: see docs/develop/tests.md."""
 
 from __future__ import annotations
 

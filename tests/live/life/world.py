@@ -22,7 +22,7 @@ from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, 
 from support.generators.random_windows import SERVICES, node_port
 from support.networks.window_network import ALL_NODES, ALL_PODS, ON_ETH1, WindowNetwork, version_of
 
-#: docs/develop/lives.md has these numbers, too.
+#: A failure names one of these.
 PROMISES = {
     0: "each node has the connections of the last settings that it was given",
     1: "with the gate on, a write breaks only connections that a review has shown and that were accepted",
