@@ -4,6 +4,10 @@
 """Lets a module on a followed node use the follower's objects, so that the node has one source of endpoints.
 
 Such a run changes only options. The cluster file of its task still gives the kinds that the follower does not watch.
+
+A module asks the follower for the objects of its last update while it holds the lock, so rules and objects fit each
+other. If the follower has no current ones, the run uses objects that it has read from the API since. Otherwise it uses
+those that the follower has saved, unless the rules can be newer: the follower records that before each update.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Audits a node: one function for a live node, for its state at an earlier time, and for saved files."""
+"""Audits a node: one function for a live node, for its state at an earlier time, and for saved files.
+
+Its input is the node state, the cluster's objects, and their recent changes. Each service is compared with that recent
+state of it which fits the node's rules best. kube-proxy does not update IPVS atomically, so there any mix is accepted.
+"""
 
 from __future__ import annotations
 

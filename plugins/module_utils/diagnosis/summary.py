@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The few facts that a node returns with its audit, for the checks across nodes in ``plugin_utils/diagnose/across``."""
+"""The few facts that a node returns with its audit, for the checks across nodes in ``plugin_utils/diagnose/across``.
+
+A summary must not grow with the cluster. So each node compares its own routes and entries with the cluster's objects,
+and returns only the exceptions and a small sample. Only the traces for ``node_expect`` grow, with their endpoints.
+``verify.json`` stores the summaries, so that ``merge_reports`` can repeat the checks with the nodes of all its audits.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Traces the part that one node has in each expectation. The controller joins the parts, and judges them."""
+"""Traces the part that one node has in each expectation. The controller joins the parts, and judges them.
+
+That part is the connections that begin on the node, what any sender can bring to its own endpoints, and the outer
+packets of its tunnels. Endpoints and senders that no rule tells apart share one trace.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides for each entry of a node whether it is in effect, without effect or unknown."""
+"""Decides for each entry of a node whether it is in effect, without effect or unknown.
+
+It traces the connections of ``intended.py`` before and after a run. A module's task, the review and the audit all read
+its result. The traces leave out the chains of Services, and floating IPs that no rule tells apart share one.
+"""
 
 from __future__ import annotations
 

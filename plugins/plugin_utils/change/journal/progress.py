@@ -1,7 +1,16 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Follows one host through the journal, and says what has become of it. Nothing here reads a file."""
+"""Follows one host through the journal, and says what has become of it. Nothing here reads a file.
+
+A step that changes a node is entered before it is sent, and again with its outcome::
+
+    not reached -> prepared -> written, guard armed -> checked -> confirmed -> changed
+
+A host that ends before its write is refused, not reached or failed. After its write, it is rolled back if a step fails
+on any host of its batch. If it cannot be reached then, it is unconfirmed until its guard expires. If the controller
+ends, a host that is being written is interrupted.
+"""
 
 from __future__ import annotations
 

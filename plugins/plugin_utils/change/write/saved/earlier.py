@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Joins the result of a command with the saved one, so that it hides nothing that still matters.
 
-Nothing here reads a file.
+A window is several commands. An earlier result stays while it has an unfinished host or a run that can be undone. Only
+what the running command has seen on a node removes that node from it. Nothing here reads a file.
 """
 
 from __future__ import annotations
