@@ -45,7 +45,7 @@ unexport PYTHONUNBUFFERED
 .PHONY: help demo test slow slow-sample test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
 
 help:
-	@echo "make demo       Review, apply and roll back a change on two simulated nodes. 2 minutes, needs root"
+	@echo "make demo       Review, apply and roll back a change on two simulated nodes. Needs root"
 	@echo "make test       Run before each commit: fast checks, and tests on the real kernel. Needs root"
 	@echo "                Run one area: AREA=write, change, follow or diagnose"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
@@ -58,7 +58,7 @@ help:
 	@echo "                Run some of their steps: STEPS=converge,verify"
 	@echo "                Run those of the Calico modules on Calico's nftables dataplane: DATAPLANE=nftables"
 	@echo "make acceptance Follow docs/molecule.md and docs/ci.md in a new repository. Needs root and micromamba"
-	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
+	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. Slow, needs root"
 	@echo "make versions   Test each supported ansible-core, the oldest libraries and Python. Needs root and micromamba"
 	@echo "                Run some: STEPS=\"short sanity-2.18\", see tests/tools/versions.sh"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
@@ -67,9 +67,9 @@ help:
 	@echo "make live       Compare with the running kube-proxy, API server and Felix. Needs root and micromamba"
 	@echo "                Run one file: TESTS=tests/live/test_take_over.py"
 	@echo "                Other versions of kube-proxy: PROXY=\"1.30.3 1.32.3\""
-	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see CONTRIBUTING.md"
+	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see docs/develop/tests.md"
 	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.34.3"
-	@echo "make mutations  Check that tests and scenarios detect faults built into the collection. 1 hour, needs root"
+	@echo "make mutations  Check that tests and scenarios detect faults built into the collection. Slow, needs root"
 	@echo "                Run some: SCENARIO=kube_nat, SCENARIO=tests for those of pytest, or PART=2/12"
 	@echo "make fuzz       Test LIVES=30 random lives of a fleet, and EXAMPLES=5000 random inputs for each property."
 	@echo "                Hours, needs root and micromamba. Run one life: SEED=7 LIVES=1 EXAMPLES=0"

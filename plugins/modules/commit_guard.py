@@ -217,7 +217,7 @@ runs:
   elements: dict
   contains:
     run_id:
-      description: The name of the run. It is empty if an earlier release has not stored it.
+      description: The name of the run. It is empty if the node has no record of it.
       type: str
     since:
       description: When the guard was armed, in seconds since 1970.
@@ -230,7 +230,7 @@ runs:
       description: Whether the node has the state before this run. Several runs can have that.
       type: bool
     wrote:
-      description: See RV(wrote). It is null for a run of a release before 0.12.0.
+      description: See RV(wrote). It is null if the node has no record of it.
       type: list
       elements: str
       version_added: 0.12.0
@@ -254,7 +254,7 @@ since_last_run:
       type: list
       elements: dict
     is_complete:
-      description: False if a release before 0.6.0 has confirmed the run. Its tasks without C(remember) are unknown.
+      description: False if the node has not recorded the tasks without C(remember) since that run.
       type: bool
 clock:
   description: The time of the node, in seconds since 1970.

@@ -36,7 +36,7 @@ options:
         is armed.
       - V(forgotten) deletes only the last-applied configurations of O(modules), so that the node agent no longer
         restores their rules. Rules are not changed. The configurations stay while a guard is armed or the role
-        C(metal.nodenet.follow) is installed, see RV(kept_because). This value was added in version 0.3.0.
+        C(metal.nodenet.follow) is installed, see RV(kept_because).
     type: str
     choices: [present, absent, forgotten]
     default: present

@@ -32,7 +32,7 @@ class Purpose(IntEnum):
     Unlike text in the file, it cannot outlive its holder, and needs no space on the disk.
     """
 
-    #: The process is no program of the collection, or one of a release before 0.3.0.
+    #: The process is no program of the collection, or an installed agent that does not mark its lock.
     UNKNOWN = -1
     OTHER = 0x6E6E01
     GUARDED_WRITE = 0x6E6E02

@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Converts files of version 1 to version 2.
 
-Early builds of 0.1.0 wrote version 1, in two forms that only their keys tell apart. The first form has ``witnesses`` in
-last-applied configurations and ``documents`` in snapshots, where the second one has ``markers`` and ``applied``.
+Version 1 has two forms that only their keys tell apart. The first form has ``witnesses`` in last-applied
+configurations and ``documents`` in snapshots, where the second one has ``markers`` and ``applied``.
 The values in this file describe those forms, so they must not follow later changes of the code.
 """
 

@@ -22,8 +22,8 @@ from ..rules.text import target_of
 #: How many rules one input may contain.
 MAX_RULES = 2000
 
-#: A chain is edited rule by rule if it has at least this many rules, and at most this many changes. On nft, with 10,000
-#: rules, an insertion takes about 0.2 s, a deletion by text 0.5 s, and writing the whole chain 3 s.
+#: A chain is edited rule by rule if it has at least this many rules, and at most this many changes. On nft, a deletion
+#: by text costs more than an insertion, and each costs less than writing a long chain again.
 _LONG_CHAIN = 100
 _MAX_DELETIONS = 5
 _MAX_INSERTIONS = 50

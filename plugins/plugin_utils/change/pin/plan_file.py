@@ -48,7 +48,7 @@ def read_plan(path: str) -> dict[str, Any]:
         raise StateError(f"{path} is not a plan: {error}") from None
     if not isinstance(stored, dict) or PLAN.key not in stored:
         raise StateError(f"{path} is not a plan: it has no {PLAN.key}. Use the plan.json of metal.nodenet.plan, or "
-                         "the review.json of a role from version 0.7.0 on")
+                         "the review.json of a role")
     plan = PLAN.read(stored, path)
     if "preview" in plan:
         raise StateError(f"{path} is a preview of manifests, which cannot be applied to nodes. Apply the manifests "
