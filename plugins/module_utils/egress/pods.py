@@ -78,12 +78,18 @@ class PodResolver:
 
     def addresses_of(self, pod: SelectedPod) -> list[str]:
         """Return the addresses that a pod has now; none if it is gone."""
-        if own := self._by_uid.get(pod.uid):
-            moved = [address for address in pod.addresses if address not in own.addresses]
-            if present := list(filter(self._inside.has_pod, own.addresses)) if moved else list(pod.addresses):
-                return present
-            # A virtual machine has taken the address out of the namespace.
-            return [address for address in pod.addresses if self._by_address.get(address, own) is own]
+        own = self._by_uid.get(pod.uid)
+        return self._of_identified(pod, own) if own else self._of_bound(pod)
+
+    def _of_identified(self, pod: SelectedPod, own: LocalPod) -> list[str]:
+        if set(pod.addresses) <= set(own.addresses):
+            return list(pod.addresses)
+        if present := list(filter(self._inside.has_pod, own.addresses)):
+            return present
+        # A virtual machine has taken the address out of the namespace.
+        return [address for address in pod.addresses if self._by_address.get(address, own) is own]
+
+    def _of_bound(self, pod: SelectedPod) -> list[str]:
         holder = next(filter(None, map(self._by_address.get, pod.addresses)), None)
         if (holder is None and self._by_address) or (holder and holder.uid and pod.uid):
             return []

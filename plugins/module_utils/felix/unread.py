@@ -29,9 +29,7 @@ def rules_in(options: CalicoOptions, context: RunContext, sign: Sign) -> Iterato
     """Yield all these rules."""
     is_both = replaces_other_dataplane(options, context.node)
     [table] = context.tables
-    if sign.chain in names.IN_OWN_TABLE:
-        yield from (rule for family in context.families()
-                    for rule in rules_of(context.node.own_table(family), names.IN_OWN_TABLE[sign.chain]))
+    yield from _in_own_table(context, sign.chain)
     if options.nftables or is_both:
         chain = names.nft_chain(table, sign.chain)
         yield from (rule for content in nftables_tables(context.node, context.families())
@@ -41,6 +39,11 @@ def rules_in(options: CalicoOptions, context: RunContext, sign: Sign) -> Iterato
     else:
         tables = [rules.dump.tables[table].chains for rules in context.rules() if table in rules.dump.tables]
     yield from (rule for chains in tables for rule in chains.get(sign.chain, ()) if sign.iptables in rule)
+
+
+def _in_own_table(context: RunContext, chain: str) -> Iterator[str]:
+    for family in context.families() if chain in names.IN_OWN_TABLE else ():
+        yield from rules_of(context.node.own_table(family), names.IN_OWN_TABLE[chain])
 
 
 def set_members(options: CalicoOptions, context: RunContext, set_id: str) -> set[str]:

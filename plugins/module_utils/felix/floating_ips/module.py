@@ -78,13 +78,19 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
         return desired_rules(floating_ips, replace(options, random_fully=random_fully), family)
 
     manager = Manager(desired, absent_rules, [*warnings, *object_warnings])
-    enabled = [floating for floating in floating_ips if options.has_desired_state
-               and (options.enabled or floating.openstack)]
+    enabled = _enabled(floating_ips, options)
     _add_companion(enabled, options, objects, context)
     if not options.conntrack_cleanup:
         return manager
     return manager._replace(stale_flows=(lambda *sides: keeping_flows(stale_flows(*sides), enabled),
                                          lambda *sides: keeping_flows(stale_table_flows(*sides), enabled)))
+
+
+def _enabled(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions) -> list[FloatingIP]:
+    """Return the floating IPs that the node has after the run."""
+    if not options.has_desired_state:
+        return []
+    return [floating for floating in floating_ips if options.enabled or floating.openstack]
 
 
 def _add_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions, objects: Sequence[Any] | None,

@@ -44,12 +44,9 @@ def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Coll
     snat = [f"{ip} daddr {internal.text} {ip} saddr {internal.text} snat to {external.text}"
             for external, internal, *_rest in restricted]
     if outgoing := [floating for floating in floating_ips if floating.keys.outgoing]:
-        rules = own_table.inner_connections(family, inside.pods)
         if inside.nodes:
             sets[own_table.FIP_NODES] = set_of_addresses(family, inside.nodes)
-            rules.append(f"{ip} daddr @{own_table.FIP_NODES} return")
-        rules += [f"{ip} saddr {floating.internal.text} snat to {floating.external.text}" for floating in outgoing]
-        chains[own_table.FIP_OUTGOING] = NftChain((), rules)
+        chains[own_table.FIP_OUTGOING] = _outgoing_chain(family, outgoing, inside)
         snat.append(f"jump {own_table.FIP_OUTGOING}")
     if snat:
         chains[own_table.FIP_SNAT] = base_chain("nat", "postrouting", _SNAT_PRIORITY, snat)
@@ -61,6 +58,14 @@ def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Coll
         chains[own_table.FIP_FORWARD] = base_chain("filter", "forward", _FORWARD_PRIORITY,
                                                    [f"{ip} daddr @{own_table.FIP_ANNOUNCED}{match} drop"])
     return NftTable(sets, chains) if chains else None
+
+
+def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> NftChain:
+    ip, rules = NFT_FAMILIES[family], own_table.inner_connections(family, inside.pods)
+    if inside.nodes:
+        rules.append(f"{ip} daddr @{own_table.FIP_NODES} return")
+    rules += [f"{ip} saddr {floating.internal.text} snat to {floating.external.text}" for floating in floating_ips]
+    return NftChain((), rules)
 
 
 def _dnat(ip: str, floating: FloatingIP) -> Iterator[str]:

@@ -88,8 +88,7 @@ class PodDirectory(NamedTuple):
                         {name: addresses for name, pod in by_name.items()
                          if not pods[name].addresses and (addresses := sorted(_running_addresses(pod)))},
                         {name: owner for name, pod in by_name.items() if (owner := _renaming_owner(pod))},
-                        uids={name: str(uid) for name, pod in by_name.items()
-                              if (uid := value_at(pod, "metadata", "uid"))})
+                        uids=_uids(by_name))
         return directory if has_all or ALL_PODS in kinds[MARKER_KIND] else directory._with_endpoints(kinds)
 
     def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> PodDirectory:
@@ -145,6 +144,10 @@ class PodDirectory(NamedTuple):
         if not self.has_all:
             return set()
         return set(addresses).difference(self.nodes, self.names_by_address(), self.node_names)
+
+
+def _uids(pods: Mapping[str, Any]) -> dict[str, str]:
+    return {name: str(uid) for name, pod in pods.items() if (uid := value_at(pod, "metadata", "uid"))}
 
 
 def _running_addresses(pod: Mapping[str, Any]) -> set[str]:

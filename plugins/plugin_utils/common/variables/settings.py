@@ -337,14 +337,18 @@ def _role_options(module: str, variables: Variables, without: Collection[str] = 
     values = Options(_with_a_value(values), sources).given(module).values
     if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
         values["cluster"] = _cluster_files(sources["cluster"], values["cluster"], variables)
-    needs_networks = values.get("entries") or any(raw.get("outgoing") for raw in mappings_among(values.get("mappings")))
-    if needs_networks and (listed := _listed_pod_networks(variables)):
+    if listed := _listed_pod_networks(values, variables):
         values["pod_networks"] = [*check_type_list(values.get("pod_networks", [])), *listed]
     return Options(values, sources), blanks
 
 
-def _listed_pod_networks(variables: Variables) -> list[str]:
-    """Return the networks of pods that other modules are given. A pool without masquerading can have servers."""
+def _listed_pod_networks(values: Mapping[str, Any], variables: Variables) -> list[str]:
+    """Return the networks of pods that other modules are given, if a module with these options sets sources.
+
+    A pool without masquerading is left out, because it can stand for a network of servers.
+    """
+    if not (values.get("entries") or any(raw.get("outgoing") for raw in mappings_among(values.get("mappings")))):
+        return []
     spec = ARGUMENTS["calico_masq"]["argument_spec"]["pools"]
     networks = [*list_or_empty(value_at(variables.read("kube_nat_detect_local"), "cidrs"))]
     # Those modules report invalid ones.
