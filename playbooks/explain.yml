@@ -1,6 +1,6 @@
 ---
 # Follows a connection over all nodes on its path, and says what stops it. Changes nothing on them, and fails unless
-# the answer is Yes. See docs/explain.md.
+# the answer is Yes. See docs/audit.md#explain-a-connection.
 #
 #   ansible-playbook -i cluster.nodenet.yml metal.nodenet.explain -e source=shop/cart-7d9f -e destination=default/web
 #

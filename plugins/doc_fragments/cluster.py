@@ -14,7 +14,7 @@ options:
   cluster:
     description:
       - Files on the controller with the objects of the cluster, as C(kubectl get KINDS -A -o json) prints them.
-        C(docs/exports.md) lists the kinds.
+        C(docs/input.md) lists the kinds.
     type: list
     elements: path
   remote_src:

@@ -164,7 +164,7 @@ options:
   feature_gates:
     description:
       - The feature gates of kube-proxy that change its rules, each with V(true) or V(false). For example,
-        C(AllowServiceExternalIPs) with V(false) gives the external IPs of Services no rules. C(docs/detection.md) lists
+        C(AllowServiceExternalIPs) with V(false) gives the external IPs of Services no rules. C(docs/input.md) lists
         the gates. Other names are an error. Detected by default.
     type: dict
     version_added: 0.3.0

@@ -72,21 +72,38 @@ def test_debugging_on_a_node(lab):
     assert '"response"' in lab.exec("node1", "env", "-C", folder, *repeat.split())
 
 
+def blocks_under(page, heading, language="sh"):
+    """Return the lines of the blocks between a heading and the next one."""
+    text = (readme.TOP / "docs" / page).read_text(encoding="utf-8").replace("\\\n", "")
+    section = text.partition(f"# {heading}\n")[2].partition("\n#")[0]
+    return "".join(re.findall(rf"(?s)```{language}\n(.*?)```", section)).splitlines()
+
+
+def run_section(lab, page, heading):
+    """Return the output of each command under a heading. All must succeed."""
+    return [run_line(lab, line).ok().stdout for line in blocks_under(page, heading)]
+
+
 def test_the_page_on_audits(lab):
-    whole, connected, first, second, merged = run_page(lab, "audit.md")
-    forked = run_line(lab, line_of("docs/audit.md", "--forks 50")).ok().stdout
-    assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, forked))
+    _inventory, whole = run_section(lab, "audit.md", "Audit and explain")
+    [connected] = run_section(lab, "audit.md", "Real connections")
+    first, second, merged = run_section(lab, "audit.md", "An audit in slices")
+    lab.ctl.write("accepted.yml", "\n".join(blocks_under("audit.md", "Accept findings", "yaml")))
+    accepted = lab.playbook("verify", "--forks", "50", "-e", "@accepted.yml").ok().stdout
+    assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, accepted))
     assert "1 node: 1 ok" in first
     assert "2 nodes: 2 ok" in second
 
 
-def test_the_page_on_saved_files(lab):
-    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/exports.md").read_text(encoding="utf-8"))
+def test_the_pages_on_saved_files(lab):
+    export, encrypt, plan = blocks_under("input.md", "Export the cluster")
     lab.exec("ctl", "bash", "-c", export)
     assert "3 nodes: 3 ok" in lab.playbook("verify", nodenet_cluster_file="cluster.json").ok().stdout
-    collected, _nothing, saved, _encrypted, planned = run_page(lab, "files.md")
+    collected, _inventory, saved = run_section(lab, "audit.md", "Collect")
     assert "3 nodes: 3 ok" in collected and "3 nodes: 3 ok" in saved
-    assert (lab.home / "cluster.json").read_text().startswith("$ANSIBLE_VAULT") and "3 nodes: " in planned
+    run_line(lab, encrypt).ok()
+    assert (lab.home / "cluster.json").read_text().startswith("$ANSIBLE_VAULT")
+    assert "3 nodes: " in run_line(lab, plan).ok().stdout
 
 
 def test_the_pages_on_outages(lab):
@@ -97,20 +114,20 @@ def test_the_pages_on_outages(lab):
     lab.nodes["node3"].add_pod(lab.network["pod3"])
     drop = ("FORWARD", "-d", "10.244.2.0/24", "-j", "DROP")
     lab.exec("node2", "sysctl", "net.ipv4.ip_forward=0")
-    [run] = commands_of(lab, "explain.md")
+    [prediction] = blocks_under("audit.md", "Explain a connection")
+    run = run_line(lab, prediction)
     lab.exec("node2", "sysctl", "net.ipv4.ip_forward=1")
     lab.exec("node2", "iptables", "-w", "-I", *drop)
-    audit, connected_audit = lines_of("docs/explain.md", "metal.nodenet.verify")
-    [question] = set(lines_of("docs/explain.md", "destination=default/web2"))
-    audited, explained = run_line(lab, audit), run_line(lab, question)
-    lab.exec("node2", "bash", "-c", line_of("docs/explain.md", "iptables -D"))
+    [question] = blocks_under("audit.md", "Follow a real connection")
+    audited, explained = lab.playbook("verify"), run_line(lab, question)
+    lab.exec("node2", "iptables", "-w", "-D", *drop)
     repaired = run_line(lab, question)
     lab.kubectl("-n", "shop", "delete", "pod", "cart", "--force")
     run.failed("Not always.", "33.3 % of the connections fail", "node2: requests are lost", "(forwarding-off)")
     audited.failed("broken: node2: requests are dropped by the rule")
     explained.failed("the request is lost within node2", "-d 10.244.2.0/24 -j DROP")
     assert "Yes." in repaired.ok().stdout
-    assert "3 nodes: 3 ok" in run_line(lab, connected_audit).ok().stdout
+    assert "3 nodes: 3 ok" in lab.playbook("verify", nodenet_connect=True).ok().stdout
 
 
 def test_the_playbooks_of_the_page_on_nftables(lab):

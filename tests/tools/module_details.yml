@@ -42,8 +42,11 @@ shared:
       - Use it for the files of a support bundle. Nothing else is read from this machine. It needs O(state=present).
       - With V(/tmp/bundle/node-1), the module reads C(/tmp/bundle/node-1.iptables-save),
         C(/tmp/bundle/node-1.ip6tables-save) and C(/tmp/bundle/node-1.ipset-save). They contain the output of the
-        commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet counters are ignored. C(docs/files.md)
-        lists other names and forms that are accepted.
+        commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet counters are ignored.
+      - The command is recognised from the content, so names can vary, and can end with C(.txt), C(.log), C(.out),
+        C(.json) or C(.gz). Other forms are C(iptables -S) or C(-nvL) of at least the tables nat and filter, C(nft)
+        with C(-a), C(-n), C(-s), C(-S) or C(-j), C(ipset list), and C(ip) and C(bridge) without C(-j). The files can
+        be in UTF-8, UTF-16 or UTF-32. Prompts, and output that a pipe has filtered, are skipped with a warning.
       - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output of C(nft list ruleset).
       - IPv6 is skipped, with a warning, if its file is missing or empty. A module that manages IP sets reports
         RV(not_compared) if their file is missing.
@@ -54,13 +57,13 @@ shared:
       - For kube-proxy's rules, the kinds are C(nodes,services,endpointslices). The Calico modules need
         C(nodes,felixconfigurations,clusterinformations). Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for
         M(metal.nodenet.floating_ip), and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
-        C(docs/exports.md).
+        C(docs/input.md).
       - A file can contain several documents, such as JSON lines. It can also be the output of C(kubectl get --watch),
         of which only the last state of each object counts. Deleted objects are recognised only with the option
         C(--output-watch-events) of kubectl.
       - In a directory or in a tar or zip archive, all files are read whose names end with C(.json), C(.jsonl),
         C(.ndjson), C(.yaml), C(.yml) or C(.txt), also with C(.gz). A warning names files without objects of the
-        cluster. An empty JSON or YAML file is an error. Support bundles are recognised, see C(docs/files.md).
+        cluster. An empty JSON or YAML file is an error. Support bundles are recognised, see C(docs/audit.md).
       - If several files have different states of an object, the task fails.
       - The same files can serve all modules. Each module reads the kinds that it needs.
       - The files are on the controller. Ansible removes the fields that no module reads, and copies the result to each
@@ -94,7 +97,7 @@ shared:
       - If the module has rules in the other one of iptables and nftables, it first writes the new rules and then
         removes the old ones. O(state=absent) removes its rules from both.
       - It is detected from Felix's settings C(bpfEnabled) and C(nftablesMode) and from the rules on the node.
-        C(docs/detection.md) has the order of these sources.
+        C(docs/input.md) has the order of these sources.
     kube_proxy_mode:
       - By default, the mode is nftables if the nftables table C(kube-proxy) has a chain.
   notes:
@@ -137,7 +140,7 @@ kube_nat_chains:
     - The source ranges of a Service apply to its load-balancer addresses, not to its node ports.
     - The module detects the kube-proxy options that the task does not set, from O(layout) to O(feature_gates). It asks
       the kube-proxy that runs on the node. If none answers, it uses the ConfigMap C(kube-system/kube-proxy) and the
-      Node object in O(cluster), what earlier runs have found, and the rules on the node. C(docs/detection.md) says
+      Node object in O(cluster), what earlier runs have found, and the rules on the node. C(docs/input.md) says
       which wins. If no source provides an option, it has kube-proxy's default value. RV(detected) has the values and
       their sources.
     - In nftables mode (O(mode)), the module creates the tables C(ip kube-proxy) and C(ip6 kube-proxy) instead. It

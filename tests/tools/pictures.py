@@ -125,10 +125,6 @@ def _switch(folder: Path, cleanup: ExitStack) -> None:
     _print_result(_explain(fleet, "default/web2", False).ok())
     _print_result(_explain(fleet, "default/web2", True).failed("between node1 and node2"))
     _screenshot(folder / ".nodenet/explain.html", "explain", "h1", "article")
-    _print_result(fleet.playbook("verify", nodenet_connect=True).failed("path-fails"))
-    _screenshot(folder / ".nodenet/verify.html", "matrix", "#matrix", "#matrix")
-    cluster.run("outside", "iptables -F FORWARD")
-    _print_result(fleet.playbook("verify", nodenet_connect=True).ok())
 
 
 def _print_result(run: PlaybookRun) -> None:

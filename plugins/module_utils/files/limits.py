@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The limits for files that users provide. docs/files.md lists them."""
+"""The limits for files that users provide. docs/limits.md#files lists them."""
 
 from __future__ import annotations
 

@@ -268,7 +268,7 @@ argument_specs:
       calico_nat_cluster:
         description:
           - Files on the controller with the objects of the cluster, as C(kubectl
-            get KINDS -A -o json) prints them. C(docs/exports.md) lists the kinds.
+            get KINDS -A -o json) prints them. C(docs/input.md) lists the kinds.
           - The default is C(node_cluster).
         type: list
         elements: path

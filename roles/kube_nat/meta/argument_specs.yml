@@ -12,7 +12,7 @@ argument_specs:
       kube_nat_cluster:
         description:
           - Files on the controller with the objects of the cluster, as C(kubectl
-            get KINDS -A -o json) prints them. C(docs/exports.md) lists the kinds.
+            get KINDS -A -o json) prints them. C(docs/input.md) lists the kinds.
           - The default is C(node_cluster).
         type: list
         elements: path
@@ -345,7 +345,7 @@ argument_specs:
         description:
           - The feature gates of kube-proxy that change its rules, each with V(true)
             or V(false). For example, C(AllowServiceExternalIPs) with V(false) gives
-            the external IPs of Services no rules. C(docs/detection.md) lists the
+            the external IPs of Services no rules. C(docs/input.md) lists the
             gates. Other names are an error. Detected by default.
         type: dict
       other variables:

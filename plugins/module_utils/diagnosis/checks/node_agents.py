@@ -21,8 +21,8 @@ from ..view import NodeView
 NODE_NOT_READY = Code("node-not-ready", WARNING, "the Node is not ready, so its pods are removed from their Services",
                       "Read its conditions with kubectl describe node, and the log of its kubelet")
 AGENT_GONE = Code(
-    "agent-gone", WARNING, "kube-proxy or the CNI's agent does not run, or [nodenet-follow does not "
-    "work](checks.md#nodes-with-nodenet-follow), so rules or routes no longer follow the cluster",
+    "agent-gone", WARNING, "kube-proxy or the CNI's agent does not run, or [nodenet-follow](follow.md) is "
+    "stopped or fails to update the rules, so rules or routes no longer follow the cluster",
     "Start its pod or service on this node, and read why it has ended")
 #: Whether each program that the node needs runs, by its title.
 AGENTS_TOPIC = "agents"

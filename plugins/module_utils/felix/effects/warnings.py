@@ -17,7 +17,7 @@ WITHOUT_EFFECT = Code(
     "without-effect", WARNING,
     "the rules of a pool, floating IP, blocked range or egress entry are present, but packets do not do what it asks "
     "for",
-    "Remove the cause that the message names. docs/effects.md says what to switch off for each CNI")
+    "Remove the cause that the message names. docs/other-programs.md says what works beside each CNI")
 
 
 def effect_warnings(effects: Iterable[EntryEffect]) -> list[Message]:

@@ -205,7 +205,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "source": PlaybookVariable("str", "explain", {
         "explain": "a pod as NAMESPACE/NAME, the name of a node, or an address"}, may_be_empty=True),
     "destination": PlaybookVariable("str", "explain", {
-        "explain": "a Service, a pod, an address or a name in DNS. See docs/explain.md#source-and-destination"},
+        "explain": "a Service, a pod, an address or a name in DNS. See docs/audit.md#source-and-destination"},
         may_be_empty=True),
     "nodenet_frontend": PlaybookVariable("str", "explain", {
         "explain": "for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them"},
@@ -226,7 +226,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_saves": PlaybookVariable("path", "plan verify explain molecule_init", {
         "plan": "a preview reads the nodes from this archive of collect.yml, and not over SSH",
         "verify": "an archive of collect.yml, a support bundle, or a directory with files such as "
-                  "node-1.iptables-save. The nodes are not accessed then. See docs/files.md",
+                  "node-1.iptables-save. The nodes are not accessed then. See docs/audit.md#saved-files",
         "explain": "saved states of the nodes, as in verify.yml. No node is accessed"}, may_be_empty=True),
     "nodenet_access": PlaybookVariable("str", _READ_CLUSTER, {
         "plan": "with none, a preview reads no node. It uses the objects and the variables alone",
@@ -251,7 +251,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
         elements="raw"),
     "nodenet_recheck_delay": PlaybookVariable("int", "verify collect", {
         "verify": "seconds that a node may need to apply a change of the cluster. With 0, nodes are compared with one "
-                  "state of the cluster. See docs/checks.md#a-cluster-that-changes"},
+                  "state of the cluster. See docs/audit.md#a-cluster-that-changes"},
         _AUDIT_OPTIONS["tolerance"]["default"], per_host=True),
 
     # Files, and the other playbooks.

@@ -208,7 +208,7 @@ def test_a_native_rule_that_looks_like_a_jump_of_kube_proxy_is_neither_counted_n
 
 def saved(wired, folder):
     """Save the node with the commands of the manual."""
-    [block] = re.findall(r"(?s)```sh\n(NODE=.*?)```", (Path(__file__).parents[4] / "docs/files.md").read_text())
+    [block] = re.findall(r"(?s)```sh\n(NODE=.*?)```", (Path(__file__).parents[4] / "docs/audit.md").read_text())
     wired.node.exec("sh", "-ec", f"cd {folder}\n{block.replace('$(hostname)', 'node1')}")
     return folder / "node1"
 

@@ -17,7 +17,7 @@ from support.drivers.explain import explain
 from support.drivers.traces import trace_state
 from support.networks.wired_node import BRIDGED, OPTIONS, ROUTED, wired_node
 
-MANUAL = Path(__file__).parents[4] / "docs/files.md"
+MANUAL = Path(__file__).parents[4] / "docs/audit.md"
 VPN = """nft 'table ip mesh { chain forward { type filter hook forward priority 0; iifname "vpn0" drop; }; }'
 iptables-nft -I FORWARD -d 10.244.1.5 -m physdev --physdev-is-bridged -j MARK --or-mark 0x20000
 """

@@ -73,5 +73,5 @@ def test_the_page_shows_what_the_command_prints(nft_agent: Agent, prepare: Calla
 
 
 def test_the_manual_shows_tested_examples():
-    manual = (Path(__file__).parents[4] / "docs/explain.md").read_text(encoding="utf-8")
-    assert [block in PAGE for block in manual.split("```") if "$ nodenet.pyz" in block] == [True, True]
+    manual = (Path(__file__).parents[4] / "docs/audit.md").read_text(encoding="utf-8")
+    assert [block in PAGE for block in manual.split("```") if "$ nodenet.pyz" in block] == [True]
