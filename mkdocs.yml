@@ -49,11 +49,8 @@ nav:
       - The follower: follow.md
       - Switch to nftables: nftables.md
   - Diagnose:
-      - Audit: audit.md
+      - Audit and explain: audit.md
       - Preview manifests: preview.md
-      - Explain an outage: explain.md
-      - Saved files: files.md
-      - What an audit checks: checks.md
   - Reference:
       - Modules:
           - All modules and plugins: reference.md
@@ -72,7 +69,7 @@ nav:
           - persistence: roles/persistence/README.md
           - follow: roles/follow/README.md
       - Concepts: concepts.md
-      - Exports: exports.md
+      - Input: input.md
       - Index of variables: variable-index.md
       - Variables: variables.md
       - Plans and effects: plans.md
@@ -80,9 +77,8 @@ nav:
       - What a rollback undoes: rollback.md
       - Playbooks: playbooks.md
       - Codes: findings.md
-      - Detection: detection.md
       - The effect of entries: effects.md
-      - Other programs: other-programs.md
+      - CNIs and firewalls: other-programs.md
       - Set up the controller: controller.md
       - Limits: limits.md
       - Versions and upgrades: versions.md

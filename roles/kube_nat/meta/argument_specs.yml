@@ -345,8 +345,8 @@ argument_specs:
         description:
           - The feature gates of kube-proxy that change its rules, each with V(true)
             or V(false). For example, C(AllowServiceExternalIPs) with V(false) gives
-            the external IPs of Services no rules. C(docs/input.md) lists the
-            gates. Other names are an error. Detected by default.
+            the external IPs of Services no rules. C(docs/input.md) lists the gates.
+            Other names are an error. Detected by default.
         type: dict
       other variables:
         description:
