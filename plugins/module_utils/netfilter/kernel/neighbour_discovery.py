@@ -9,7 +9,7 @@ import select
 import socket
 import struct
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from typing import NamedTuple
 
@@ -65,22 +65,30 @@ def who_answers(places: Sequence[LinkAddress], needs_all: bool = True) -> dict[s
     That takes a second, however many addresses there are. Without ``needs_all``, it ends when each has one answer.
     """
     answers: dict[str, set[str]] = {place.address: set() for place in places}
-    own_macs = {place.mac for place in places}
     try:
         with ExitStack() as cleanup:
             sockets = {key: cleanup.enter_context(_open(*key))
                        for key in {(place.link, ":" in place.address) for place in places}}
-            for _round in range(_ROUNDS if places else 0):
-                for place in (place for place in places if needs_all or not answers[place.address]):
-                    _ask(sockets[place.link, ":" in place.address], place)
-                for address, mac in _answers(list(sockets.values())):
-                    if address in answers and mac not in own_macs:
-                        answers[address].add(mac)
-                    if not needs_all and all(answers.values()):
-                        return {address: sorted(macs) for address, macs in answers.items()}
+            if places:
+                _collect(sockets, places, answers, needs_all)
     except OSError as error:
         raise NetfilterError(f"the node could not ask who answers for {', '.join(answers)}: {error}") from None
     return {address: sorted(macs) for address, macs in answers.items()}
+
+
+def _collect(sockets: Mapping[tuple[str, bool], socket.socket], places: Sequence[LinkAddress],
+             answers: Mapping[str, set[str]], needs_all: bool) -> None:
+    """Ask in several rounds, and add each MAC to ``answers``."""
+    own_macs = {place.mac for place in places}
+    for _round in range(_ROUNDS):
+        for place in places:
+            if needs_all or not answers[place.address]:
+                _ask(sockets[place.link, ":" in place.address], place)
+        for address, mac in _answers(list(sockets.values())):
+            if address in answers and mac not in own_macs:
+                answers[address].add(mac)
+            if not needs_all and all(answers.values()):
+                return
 
 
 def _ask(sender: socket.socket, place: LinkAddress) -> None:

@@ -49,18 +49,26 @@ class AnnouncementPlan:
         self._node, self._warn = node, warn
         self._addresses = sorted({address for address in addresses if Announcement(address, "").family in families})
         self._current = [announcement for announcement in node.read(ANNOUNCEMENTS) if announcement.family in families]
-        is_known = bool(self._addresses) and node.has(ANNOUNCEMENTS) and node.has(NETWORK)
-        places = list(filter(None, map(self._place, self._addresses))) if is_known else []
+        places = self._places()
         #: The addresses for which the node begins to answer.
         self.beginning = [place for place in places if _announcement(place) not in self._current]
+        kept = [place for place in places if _announcement(place) in self._current]
         #: Those for which it should answer, and does not.
-        self.missing = sorted({*self._addresses} - {place.address for place in places if place not in self.beginning})
-        if gives_way and self.beginning and node.is_live:
-            taken = self._taken()
-            places = [place for place in places if place.address not in taken]
-            self.beginning = [place for place in self.beginning if place.address not in taken]
-        self._desired = list(map(_announcement, places))
+        self.missing = sorted({*self._addresses} - {place.address for place in kept})
+        if gives_way:
+            self._give_way()
+        self._desired = sorted(map(_announcement, (*kept, *self.beginning)))
         self._ending = [announcement for announcement in self._current if announcement not in self._desired]
+
+    def _places(self) -> list[LinkAddress]:
+        if not (self._addresses and self._node.has(ANNOUNCEMENTS) and self._node.has(NETWORK)):
+            return []
+        return list(filter(None, map(self._place, self._addresses)))
+
+    def _give_way(self) -> None:
+        if self.beginning and self._node.is_live:
+            taken = self._taken()
+            self.beginning = [place for place in self.beginning if place.address not in taken]
 
     def _place(self, address: str) -> LinkAddress | None:
         network = self._node.read(NETWORK)

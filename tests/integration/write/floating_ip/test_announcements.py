@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import socket
+
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
@@ -72,6 +74,20 @@ def test_the_router_learns_of_a_move_without_asking(link, address):
     announce(old, [])
     announce(new, [address])
     wait_until(lambda: link.known_mac(address) == link.mac(new), "the router has the new MAC", 1)
+
+
+@pytest.mark.parametrize(("address", "pod", "family"), [(ADDRESSES[0], "192.0.2.12", "ip"),
+                                                        (ADDRESSES[1], "2001:db8::12", "ip6")])
+def test_the_connections_of_the_node_itself_are_translated_and_have_its_own_source(link, address, pod, family):
+    node, server = link.machines
+    announce(node, [address])
+    node.exec("nft", f"table {family} t {{ chain c {{ type nat hook output priority -100; "
+                     f"{family} daddr {address} dnat to {pod}; }}; }}")
+    with server.new_socket(socket.AF_INET if family == "ip" else socket.AF_INET6, socket.SOCK_STREAM) as listener:
+        listener.bind((pod, 25))
+        listener.listen()
+        with node.connect(address, 25), listener.accept()[0] as peer:
+            assert peer.getpeername()[0] == pod.replace("12", "11")
 
 
 def test_a_failed_run_gets_its_old_announcements_back(link):
