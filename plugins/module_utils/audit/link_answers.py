@@ -62,12 +62,16 @@ def answer_findings(node: NodeState, comparisons: Sequence[Comparison], summary:
         # A defect here must not hide the outage that another check finds.
         return [failure_of("who answers for the floating IPs could not be checked", error).finding()]
     if answers:
-        others = [answer for answer in answers if not answer.announces]
-        Fact(TOPIC, AnnouncementSummary([answer.address for answer in answers if answer.announces],
-                                        [answer.address for answer in others if answer.others],
-                                        [answer.address for answer in others if answer.others == []])).add_to(summary)
+        Fact(TOPIC, _summary(answers)).add_to(summary)
     return list(merge_subjects(finding for answer in answers if answer.announces or answer.address in mapped
                                for finding in _findings(answer)).values())
+
+
+def _summary(answers: Sequence[LinkAnswer]) -> AnnouncementSummary:
+    others = [answer for answer in answers if not answer.announces]
+    return AnnouncementSummary([answer.address for answer in answers if answer.announces],
+                               [answer.address for answer in others if answer.others],
+                               [answer.address for answer in others if answer.others == []])
 
 
 def _answers(node: NodeState, mapped: set[str], comparisons: Sequence[Comparison]) -> list[LinkAnswer]:

@@ -8,12 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ..cluster.input import cluster_objects
-from ..felix.floating_ips.link_answers import LinkAnswer, ask_links, with_old_nodes
+from ..felix.floating_ips.link_answers import LinkAnswer, announced_now, ask_links, with_old_nodes
 from ..felix.floating_ips.objects import named_mappings
 from ..felix.options import FloatingIPOptions
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import announced_in
-from ..node_state.parts.announcements import ANNOUNCEMENTS
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.own_table.dataplane import OwnTablePlan
@@ -30,8 +29,7 @@ def answers_for_verdict(planned: NodeState, floating_ips: Iterable[str],
     ``options``: None if the run leaves the floating IPs as they are.
     """
     if options is None:
-        kept = [announcement.address for announcement in planned.read(ANNOUNCEMENTS) if announcement.is_complete]
-        return ask_links(planned, floating_ips, kept)
+        return ask_links(planned, floating_ips, announced_now(planned))
     desired = {address for family in planned.families() for address in announced_in(planned.own_table(family))}
     return _with_moved_pods(planned, ask_links(planned, floating_ips, desired), options)
 
@@ -46,12 +44,7 @@ def refuse_answered(options: ModuleOptions, context: RunContext) -> None:
                  for place in plan.announcements.beginning]
     if not (addresses and context.node.is_live and isinstance(options, FloatingIPOptions)):
         return
-    taken: list[LinkAnswer] = []
-    for _attempt in range(1 if options.check_mode else _ATTEMPTS):
-        taken = [answer for answer in ask_links(context.node, (), addresses)
-                 if answer.will_announce and (answer.others or answer.error)]
-        if not taken:
-            return
+    taken = _still_taken(context.node, addresses, 1 if options.check_mode else _ATTEMPTS)
     for answer in _with_moved_pods(context.node, taken, options):
         if machines := [mac for mac in answer.others or () if mac not in answer.old_nodes]:
             reason = f"{answer.address} cannot be announced, because {', '.join(machines)} already answers for it"
@@ -62,6 +55,16 @@ def refuse_answered(options: ModuleOptions, context: RunContext) -> None:
                                  "refuse: []")
         context.warnings.append(f"the Node {', '.join(sorted(answer.old_nodes.values()))} still answers for "
                                 f"{answer.address}, although its pod is here. Run the task there, too")
+
+
+def _still_taken(node: NodeState, addresses: Sequence[str], attempts: int) -> list[LinkAnswer]:
+    taken: list[LinkAnswer] = []
+    for _attempt in range(attempts):
+        taken = [answer for answer in ask_links(node, (), addresses)
+                 if answer.will_announce and (answer.others or answer.error)]
+        if not taken:
+            break
+    return taken
 
 
 def _with_moved_pods(node: NodeState, answers: Sequence[LinkAnswer], options: FloatingIPOptions) -> list[LinkAnswer]:

@@ -68,7 +68,7 @@ def ask_links(node: NodeState, floating_ips: Iterable[str], desired: Collection[
 
     ``desired``: those that it will announce. ``asks_again``: also ask for those that it announces already.
     """
-    current = {announcement.address for announcement in node.read(ANNOUNCEMENTS) if announcement.is_complete}
+    current = announced_now(node)
     announced = current.union(desired)
     addresses = sorted(announced.union(floating_ips))
     if not addresses:
@@ -84,6 +84,11 @@ def ask_links(node: NodeState, floating_ips: Iterable[str], desired: Collection[
                        place.address in desired, others.get(place.address), error if place in asked else "",
                        others.get(place.address) == [] and place.address not in desired and _is_routed(node, place))
             for place in places]
+
+
+def announced_now(node: NodeState) -> set[str]:
+    """Return the addresses for which a node answers."""
+    return {announcement.address for announcement in node.read(ANNOUNCEMENTS) if announcement.is_complete}
 
 
 def _open_place(node: NodeState, address: str) -> LinkAddress | None:
