@@ -110,6 +110,7 @@ class HostEdits:
         #: The new pools whose pods another program masquerades already.
         self.redundant_pools = {effect.entry for effect in effects if effect.done_by}
         self._egress = outlook.after.get(EGRESS_ENTRIES, {}) if outlook else {}
+        self._with_keys = {*outlook.after.get(MAPPING_KEYS, ())} if outlook else set()
         if outlook:
             self._add_entries(outlook)
             self._add_keys(outlook)
@@ -258,6 +259,9 @@ class HostEdits:
         """Return the edited entries or the edited Service that a change is about."""
         if edits := [edit for name in change.entries for edit in self._entry_edits(change, name)]:
             return edits
+        if change.entries and self._with_keys.issuperset(change.entries):
+            # Pools and Nodes decide which servers are outside for the key outgoing.
+            return [Edit(EntryKind.OBJECT, _OTHER_OBJECTS["calico_masq"])]
         if change.entries and not self.unedited:
             return [Edit(EntryKind.OBJECT, name, detail="its old value is unknown") for name in change.entries]
         if self._is_of_service(change):

@@ -160,8 +160,16 @@ def _floating_ip_entries(edits: Mapping[Edit, _ByHost], of_new: Mapping[Edit, _B
         if by_host or moves_away or len(set(floating.after.values())) > 1:
             rows = [row for rows in by_host.values() for row in rows]
             is_first = not floating.before and floating.after.keys() <= nodes.new.keys()
-            (first if is_first else edited).append(_with_rows(floating_ip_entry(floating, verdict, rows), [by_host]))
+            entry = _with_rows(floating_ip_entry(floating, verdict, rows), [by_host])
+            (first if is_first else edited).append(_without_known_source(entry, floating))
     return edited, first
+
+
+def _without_known_source(entry: Entry, floating: FleetFloatingIP) -> Entry:
+    """The source of the key ``outgoing`` is only new to servers if the floating IP is."""
+    if not floating.before:
+        return entry
+    return entry._replace(harmless_rows=[row for row in entry.harmless_rows if row.change.floating_ip])
 
 
 def _of_key(floating: FleetFloatingIP, by_host: _ByHost, key: str) -> dict[str, Sequence[CausedChange]]:

@@ -14,7 +14,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from support.drivers.planning import ForkedModules, changes_of
 from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
-from support.samples.builders import service
 
 ADDRESS, PODS = "192.0.2.25", "10.244.0.0/16"
 KEYS = {"outgoing": True, "ports": [25, 587]}
@@ -78,7 +77,6 @@ def test_a_pinned_run_writes_only_the_planned_entries_and_moves_a_floating_ip_in
     fleet.role("node").ok()
     set_lists("node2", "192.0.2.2N")
     plan = fleet.run("metal.nodenet.plan").ok()
-    print(plan.text)
     assert "(to 198.51.100.10): keep → 192.0.2.21 on node1, 192.0.2.22 on node2" in plan.flat, plan.text
     assert sorted(entry["kind"] for entry in fleet.read(".nodenet/plan.json")["entries"] if entry["sign"] == "~") == [
         "egress entry", "floating IP"]
@@ -86,7 +84,10 @@ def test_a_pinned_run_writes_only_the_planned_entries_and_moves_a_floating_ip_in
     fleet.role("node", nodenet_plan=".nodenet/plan.json").failed("node_egress has changed since the plan")
     set_lists("node2", "192.0.2.2N")
     written = fleet.role("node", nodenet_plan=".nodenet/plan.json").ok()
-    print(written.text)
+    assert "node[1-2] are written in one batch" in written.flat and "the outside will see" not in written.flat
     assert "snat to 192.0.2.22" in hosts["node2"].exec("nft", "list", "table", "ip", "nodenet")
-    fleet.write("manifests.yml", {"apiVersion":"v1","kind":"Node","metadata":{"name":"node3"}})
-    print(fleet.run("metal.nodenet.plan", nodenet_manifests="manifests.yml").text)
+    fleet.write("pool.yml", {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": "new"},
+                             "spec": {"cidr": "10.245.0.0/16"}})
+    for access in ({}, {"nodenet_access": "none"}):
+        preview = fleet.run("metal.nodenet.plan", nodenet_proposed="pool.yml", **access).ok()
+        assert "LOSS" not in preview.text
