@@ -48,7 +48,7 @@ class FamilyRules:
         assumed = _without_link(pods, rules.routing)
         self.routing = rules.routing = Routing(_after_preparation(network, family, (), assumed), family)
         planned = {*sides[1].tables, f"{NFT_FAMILIES[family]} {CALICO_TABLE}"}
-        if any(OWN_TABLE in side.tables for side in sides):
+        if OWN_TABLE in {*sides[0].tables, *sides[1].tables}:
             planned.add(f"{NFT_FAMILIES[family]} {OWN_TABLE}")
         foreign = {name: table for name, table in rules.tables.items() if name not in planned}
         self.before = self.after = rules.with_tables({**foreign, **sides[0].tables}, sides[0].find_set)

@@ -60,7 +60,7 @@ def floating_ip_effects(node: NodeState, traced: TracedNode, entries: CalicoEntr
         new, old = after[external], before.get(external, {})
         worst = _worst(new[client] for client in _CLIENTS if client in new)
         moves = {(old[client].state, reach.state) for client, reach in new.items() if client in old}
-        if old_entries and len({side.open_ports.get(network_ranges(external)) for side in (old_entries, entries)}) > 1:
+        if _has_other_ports(network_ranges(external), old_entries, entries):
             # The answers are about other ports. The comparison of traffic has those that close.
             moves = set()
         is_same = bool(old_entries and old_entries.floating_ips.get(external) == entries.floating_ips[external])
@@ -68,6 +68,10 @@ def floating_ip_effects(node: NodeState, traced: TracedNode, entries: CalicoEntr
                           stops_all_clients=new[ClientKind.OUTSIDE].is_stopped,
                           is_lost=(EffectState.IN_EFFECT, EffectState.WITHOUT_EFFECT) in moves,
                           is_gained=is_same and (EffectState.WITHOUT_EFFECT, EffectState.IN_EFFECT) in moves)
+
+
+def _has_other_ports(address: Ranges, old: CalicoEntries | None, new: CalicoEntries) -> bool:
+    return old is not None and old.open_ports.get(address) != new.open_ports.get(address)
 
 
 def _reaches(traced: TracedNode, rules: RuleSet, entries: CalicoEntries,

@@ -101,7 +101,8 @@ def _unknown(entries: CalicoEntries, choices: SourceChoices, family: str, reason
 def _with_sources(effects: Sequence[EntryEffect], traced: TracedNode, choices: SourceChoices,
                   side: _Side) -> list[EntryEffect]:
     """Add the egress entries that have pods on the node. A floating IP gets the worse of its two directions."""
-    egress, outgoing = [], {}
+    egress = []
+    outgoing: dict[tuple[EffectKind, str], EntryEffect] = {}
     for choice, obstacle, ways in traced_choices(traced, choices):
         effect = EntryEffect(kind_of(choice), choice.entry, side.rules.family, EffectState.UNKNOWN)
         effect = _judged(effect, ways, traced, side)

@@ -199,16 +199,20 @@ def _connections(row: Row, content: RowContent, wording: Wording) -> tuple[str, 
         senders = describe_by_names(rules.before, remote, comparison.destinations.other_names.all, wording)
     if senders:
         source = f"{senders}, {THIS_NODE}" if from_node else senders
-    protocol = describe_protocol(row.protocol)
-    protocol = "" if protocol in ("", "tcp") else f"/{protocol}"
-    if row.place.is_of_other_protocols:
-        protocol = " (other protocols)"
+    protocol = _protocol_suffix(row)
     if senders and not (row.service or title):
         everybody = f"{senders} and {THIS_NODE}" if from_node else senders
         listed = everybody if any(part.is_loss and is_node for part, is_node in failing) else senders
         return f"{listed} to {destination}", source, f"{everybody} to {destination}{protocol}"
     return (row.service or title or destination, source,
             f"{row.service} {title or destination}{protocol} from {source}".strip())
+
+
+def _protocol_suffix(row: Row) -> str:
+    if row.place.is_of_other_protocols:
+        return " (other protocols)"
+    protocol = describe_protocol(row.protocol)
+    return "" if protocol in ("", "tcp") else f"/{protocol}"
 
 
 def _condition(changes: Sequence[TrafficChange]) -> str:

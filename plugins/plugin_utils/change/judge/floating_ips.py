@@ -181,8 +181,7 @@ class FleetFloatingIP:
     def _obstacle_in_rules(self, host: str, changes: Sequence[Change]) -> Obstacle | None:
         is_delivered = any(outcome.endpoint for change in changes for outcome in change.after)
         # A process that loses its port is a loss of its own. The connections do reach the pod.
-        others = [change for change in changes if change.failure != Failure.DISPLACED
-                  or not (change.is_at_added_address or any(outcome.endpoint for outcome in change.after))]
+        others = [change for change in changes if not _only_displaces(change)]
         if is_delivered and not any(change.is_loss for change in others):
             return None
         if any(change.failure for change in others):
@@ -210,6 +209,11 @@ class FleetFloatingIP:
             if matching and host not in self.unchecked:
                 gateways[host] = {gateway for length, gateway in matching if length == max(matching)[0]}
         return gateways
+
+
+def _only_displaces(change: Change) -> bool:
+    return change.failure == Failure.DISPLACED and (
+        change.is_at_added_address or any(outcome.endpoint for outcome in change.after))
 
 
 def places_by_objects(places: Mapping[str, str], host: str, sent: Iterable[Mapping[str, Any]]) -> dict[str, str]:

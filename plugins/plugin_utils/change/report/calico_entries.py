@@ -74,9 +74,7 @@ def key_entry(floating: FleetFloatingIP, change: KeyChange) -> Entry:
 def egress_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[CausedChange]) -> Entry:
     """Return the entry for an egress entry. ``outlooks``: those of the hosts with this edit. Each has its address."""
     hosts = list(outlooks)
-    values = {host: [side.get(EGRESS_ENTRIES, {}).get(edit.name, "") for side in (outlook.before, outlook.after)]
-              for host, outlook in outlooks.items()}
-    old, new = ({host: pair[side] for host, pair in values.items() if pair[side]} for side in (0, 1))
+    old, new = _addresses_by_host(edit.name, outlooks)
     sign, detail = CHANGED, f"{_addresses(old, hosts)} → {_addresses(new, hosts)}"
     if old == new:
         detail = OTHER_PODS
@@ -87,6 +85,13 @@ def egress_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cau
                *effect_lines([row for row in rows if not OF_SOURCES.issuperset(row.change.effects)], hosts)]
     return Entry(edit.kind, edit.title, hosts, detail, sign, effects, list(warnings_of([row.change for row in rows])),
                  names=[edit.name], subjects=[edit.name])
+
+
+def _addresses_by_host(entry: str, outlooks: Mapping[str, Outlook]) -> list[dict[str, str]]:
+    """Return the address of an egress entry before and after the run, for each host that has it."""
+    values = {host: [side.get(EGRESS_ENTRIES, {}).get(entry, "") for side in (outlook.before, outlook.after)]
+              for host, outlook in outlooks.items()}
+    return [{host: pair[side] for host, pair in values.items() if pair[side]} for side in (0, 1)]
 
 
 def _seen_sources(rows: Sequence[CausedChange], hosts: Sequence[str], names_pods: bool) -> Iterator[EffectLine]:

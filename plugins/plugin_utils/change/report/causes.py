@@ -109,8 +109,8 @@ class HostEdits:
         self._takes_effect = _gained_pools(effects) if moves_jump else {}
         #: The new pools whose pods another program masquerades already.
         self.redundant_pools = {effect.entry for effect in effects if effect.done_by}
-        self._egress = outlook.after.get(EGRESS_ENTRIES, {}) if outlook else {}
-        self._with_keys = {*outlook.after.get(MAPPING_KEYS, ())} if outlook else set()
+        after = outlook.after if outlook else {}
+        self._egress, self._with_keys = after.get(EGRESS_ENTRIES, {}), {*after.get(MAPPING_KEYS, ())}
         if outlook:
             self._add_entries(outlook)
             self._add_keys(outlook)

@@ -151,10 +151,8 @@ def _floating_ip_entries(edits: Mapping[Edit, _ByHost], of_new: Mapping[Edit, _B
         edit = Edit(EntryKind.FLOATING_IP, floating.address)
         by_host = {**edits.get(edit, {}), **of_new.get(edit, {})}
         if floating.changed_keys:
-            edited += (_with_rows(key_entry(floating, change), [_of_key(floating, by_host, change.key)])
-                       for change in floating.changed_keys)
-            moving = {*floating.left, *floating.joined, *floating.with_other_pod}
-            by_host = {host: rows for host, rows in _of_key(floating, by_host, "").items() if rows or host in moving}
+            of_keys, by_host = _key_entries(floating, by_host)
+            edited += of_keys
         moves_away = bool(floating.after) and any(host in nodes.retired for host in floating.left)
         # Hosts can also disagree about the pod of an address that stays.
         if by_host or moves_away or len(set(floating.after.values())) > 1:
@@ -170,6 +168,15 @@ def _without_known_source(entry: Entry, floating: FleetFloatingIP) -> Entry:
     if not floating.before:
         return entry
     return entry._replace(harmless_rows=[row for row in entry.harmless_rows if row.change.floating_ip])
+
+
+def _key_entries(floating: FleetFloatingIP,
+                 by_host: _ByHost) -> tuple[list[Entry], dict[str, Sequence[CausedChange]]]:
+    """Return an entry for each changed key, and the changes of the hosts that have further edits of the floating IP."""
+    entries = [_with_rows(key_entry(floating, change), [_of_key(floating, by_host, change.key)])
+               for change in floating.changed_keys]
+    moving = {*floating.left, *floating.joined, *floating.with_other_pod}
+    return entries, {host: rows for host, rows in _of_key(floating, by_host, "").items() if rows or host in moving}
 
 
 def _of_key(floating: FleetFloatingIP, by_host: _ByHost, key: str) -> dict[str, Sequence[CausedChange]]:

@@ -154,3 +154,13 @@ def test_a_floating_ip_is_without_effect_if_one_of_its_keys_is(reviews):
     assert reason("chain a { type nat hook postrouting priority 80; masquerade; };").startswith("outgoing: servers")
     assert reason(f"chain a {{ type nat hook prerouting priority -150; tcp dport 22 dnat to {MAPPING['internal']}; }};"
                   ).startswith("port 22/tcp is open")
+
+
+def test_to_restore_the_table_is_no_loss(reviews):
+    lists = {"pools": POOLS, "mappings": [COMPLETE], "entries": [PARTNER, KEEP]}
+    reviews.write(**lists)
+    reviews.site.node.exec("nft", "delete table ip nodenet")
+    plan = reviews.plan(**lists)
+    assert not judged(plan).verdict.harms
+    for result in (plan.results["floating_ip"], plan.results["egress_nat"]):
+        assert not result["traffic"]["losses"] and "not an address" not in str(result.get("warnings"))
