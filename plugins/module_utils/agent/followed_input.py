@@ -142,15 +142,19 @@ def _newest_objects(state_dir: StateDir, present: Configuration, answer: Followe
     objects = objects_for(present, saved.read([present]))
     refusal = (f"{problem}, and the rules can be newer than its saved objects. So this run does not change them. "
                f"{_HOW_TO_UPDATE}")
-    if objects is None and needs_pods(present.params or {}) and answer.state == FollowerState.OUTDATED:
+    if objects is None and _follows_pods(present) and answer.state == FollowerState.OUTDATED:
         # It has never got the Pods, as without the right to list them. The rules must not keep an old address.
         return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     if has_unsaved_objects(present):
         return FollowedInput(objects or {}, warning, refusal, is_unsaved=True)
-    if objects is None and (not saved.changed_at() or needs_pods(present.params or {})):
+    if objects is None and (not saved.changed_at() or _follows_pods(present)):
         # The follower has never written, so the rules have the objects of an earlier run.
         return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     return FollowedInput(objects or _stored_objects(present), warning, refusal)
+
+
+def _follows_pods(present: Configuration) -> bool:
+    return needs_pods(present.params or {})
 
 
 def _stored_objects(present: Configuration) -> dict[str, list[Any]]:

@@ -141,8 +141,10 @@ class ModuleUpdater:
         self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
         self._input = new_input
         self._log_news(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
-        return Updated(_summary(done), time.monotonic() - started, self._health_checks,
-                       {} if module.has_services else find_markers(done))
+        return Updated(_summary(done), time.monotonic() - started, self._health_checks, self._markers(done))
+
+    def _markers(self, done: RunResult) -> Mapping[str, Any]:
+        return {} if self._module == KUBE_PROXY else find_markers(done)
 
     def _keep_places(self, context: RunContext) -> None:
         if self._module != KUBE_PROXY:
