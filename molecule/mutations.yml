@@ -148,8 +148,8 @@
   tests: tests/integration/write/floating_ip/test_calico_floating.py
   test: test_only_flows_of_changed_floating_ips_are_deleted
   file: plugins/module_utils/felix/floating_ips/module.py
-  old: "if options.conntrack_cleanup else"
-  new: "if False else"
+  old: "if not options.conntrack_cleanup:"
+  new: "if True:"
 - what: The chain that blocks service loops has no jump
   scenario: service_loop_block
   file: plugins/module_utils/felix/service_loops/chains.py

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import re
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -105,8 +106,8 @@ class AddressedNode:
 
     def tables(self) -> str:
         """Return the collection's own table; an empty text if it does not exist."""
-        exists = "nodenet" in self.node.exec("nft", "list", "tables")
-        return self.node.exec("nft", "list", "table", "ip", "nodenet") if exists else ""
+        # One command, because the follower can delete the table at any time.
+        return "".join(re.findall(r"(?ms)^table ip6? nodenet .*?^}", self.node.exec("nft", "list", "ruleset")))
 
     def announcements(self) -> list[str]:
         """Return the proxy entries, the routes and the sysctl that belong to announcements."""

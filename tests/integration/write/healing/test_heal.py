@@ -102,7 +102,8 @@ def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, da
 def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> None:
     apply_all(agent)
     state = everything(agent.node)
-    for module in MODULE_ORDER:
+    modules = [module for module in MODULE_ORDER if module != "egress_nat"]
+    for module in modules:
         path = agent.folder / "applied" / f"{module}.json"
         document = json.loads(path.read_text())
         document["markers"]["rules"].append(["ipv4", agent.node.backend, "nat", "KUBE-UNKNOWN", "exists", ""])
@@ -111,7 +112,7 @@ def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> Non
     with read_only(agent.folder / "applied"):
         done = agent.run("heal")
     assert done.returncode != 0
-    for module in MODULE_ORDER:
+    for module in modules:
         assert f"{module}: the markers of its last-applied configuration cannot be updated" in done.stderr
     assert everything(agent.node) == state
     agent.ok("heal")

@@ -90,7 +90,8 @@ def converged_rules(folder, export, inventory):
     with node() as host:
         host.ip("addr", "add", "192.0.2.11/32", "dev", "lo")
         for is_first in (True, False):
-            for module in MODULE_ORDER:
+            # No object of an export gives an egress entry.
+            for module in (module for module in MODULE_ORDER if module != "egress_nat"):
                 assert run(host, module, options(module, folder, export, inventory))["changed"] == is_first, module
         return everything(host), sorted(host.exec("nft", "-s", "list", "ruleset").splitlines())
 
