@@ -117,6 +117,12 @@ def test_only_an_extra_variable_gives_a_module_another_state_directory(warnings)
     assert [text.partition(",")[0] for text in warnings] == ["kube_nat_state_dir: /a is ignored"]
 
 
+def test_the_refusals_of_a_module_add_to_those_of_all_modules():
+    gate = Gate.of(variables({"node_refuse": ["rejected"], "kube_nat_refuse": ["endpoints"]}).with_defaults())
+
+    assert (gate.refused_by(KUBE), gate.refused_by(MASQ)) == (["rejected", "endpoints"], ["rejected"])
+
+
 def test_a_module_leaves_to_the_verdict_what_the_gate_refuses(monkeypatch):
     monkeypatch.setattr(steps, "module_defaults", lambda *_arguments: {})
     given = variables({"node_calico_nat": True, "node_refuse": ["rejected"], "nodenet_refuse": ["dropped"],
