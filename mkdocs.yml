@@ -27,7 +27,7 @@ validation:
   anchors: warn
 exclude_docs: |
   *.dot
-# reference.md links to these.
+# variable-index.md links to these.
 not_in_nav: |
   /modules/
   /plugins/
@@ -53,7 +53,6 @@ nav:
       - Preview manifests: preview.md
   - Reference:
       - Modules:
-          - All modules and plugins: reference.md
           - kube_nat_chains: modules/kube_nat_chains.md
           - calico_masq: modules/calico_masq.md
           - floating_ip: modules/floating_ip.md
@@ -70,12 +69,11 @@ nav:
           - follow: roles/follow/README.md
       - Concepts: concepts.md
       - Input: input.md
-      - Index of variables: variable-index.md
+      - Index: variable-index.md
       - Variables: variables.md
       - Plans and effects: plans.md
       - Expectations: expectations.md
       - What a rollback undoes: rollback.md
-      - Playbooks: playbooks.md
       - Codes: findings.md
       - The effect of entries: effects.md
       - CNIs and firewalls: other-programs.md

@@ -5,7 +5,7 @@
 #
 # Variables: those of plan.yml, and
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Apply
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -7,7 +7,7 @@
 #
 # Variables: those of verify.yml that concern the audit of running nodes, such as nodenet_access, and
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Audit all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -6,7 +6,7 @@
 #
 # Variables: nodenet_hosts, nodenet_dir and the source of the cluster as in plan.yml, and
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Explain a connection
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -8,7 +8,7 @@
 #
 # Variables: those of the role metal.nodenet.follow, and
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Follow the cluster
   hosts: "{{ fleet_hosts }}"
   strategy: linear

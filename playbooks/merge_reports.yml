@@ -6,7 +6,7 @@
 #
 # Variables: nodenet_fail_on, nodenet_ignore and nodenet_dir as in verify.yml, and
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Merge the results of all slices
   hosts: "{{ groups | metal.nodenet.node_hosts(nodenet_hosts | default(none), required=true) }}"
   strategy: linear

@@ -7,7 +7,7 @@
 #
 # Variables:
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Copy the Molecule scenario
   hosts: "{{ groups | metal.nodenet.node_hosts('localhost') }}"
   gather_facts: false

@@ -6,7 +6,7 @@
 #
 # Variables: those of the role metal.nodenet.node, and
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Plan the changes of all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear

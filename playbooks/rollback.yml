@@ -7,7 +7,7 @@
 # Variables: nodenet_hosts and nodenet_dir as in plan.yml; node_state_dir, node_takeover and
 # node_probe_expectations of the nodes; and
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 - name: Roll back
   hosts: "{{ fleet_hosts }}"
   strategy: linear

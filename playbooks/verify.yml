@@ -8,7 +8,7 @@
 # An audit needs no variables if the inventory uses the plugin metal.nodenet.cluster. The source of the cluster,
 # nodenet_hosts, nodenet_dir, nodenet_select and nodenet_node_timeout are as in plan.yml. Other variables:
 #
-#   the table in docs/playbooks.md
+#   the table in docs/variable-index.md
 #
 # The options of kube-proxy and Felix are detected. To override one, set its variable of the role metal.nodenet.node,
 # such as kube_nat_masquerade_all.

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
 from itertools import groupby, takewhile
 from pathlib import Path
 from textwrap import dedent
@@ -25,29 +24,22 @@ TOP = Path(__file__).resolve().parents[2]
 #: In the order in which a user runs them.
 PLAYBOOKS = ("prepare", "plan", "apply", "verify", "explain", "collect", "merge_reports", "nftables_readiness",
              "ipvs_cleanup", "rollback", "remove", "follow", "molecule_init", "demo")
-_TABLE = "the table in docs/playbooks.md"
+_TABLE = "the table in docs/variable-index.md"
 #: Paths, files, names with an underscore or of the collection, and options of commands.
 _NAME = re.compile(r"(?<![\w./-])(?:(?:docs|roles)/[\w/-]+\.md(?:#[\w-]+)?|[\w-]+\.(?:yml|json|html|md|xml|tar\.gz)\b"
                    r"|metal\.nodenet\.\w+|\.nodenet\b|[a-z]+(?:_[a-z]+)+|--[a-z]+|[a-z-]+-\*)")
 
 
-def playbooks_page() -> str:
-    """Return the text of docs/playbooks.md."""
-    parts = ["# Playbooks", "The playbooks of the collection and their variables.",
-             "Set a variable in the inventory, or with `-e`. `nodenet_hosts` works [only with `-e` or in the `vars` of "
-             "`import_playbook`](controller.md#hosts)."]
+def playbooks_section() -> str:
+    """Return the part of docs/variable-index.md about the playbooks."""
+    parts = ["## Playbooks", ", ".join(_link_or_code(f"{name}.yml") for name in PLAYBOOKS) + ".",
+             "Set their variables in the inventory, or with `-e`. `nodenet_hosts` works only with `-e`, or in the "
+             "`vars` of `import_playbook`."]
     for name in PLAYBOOKS:
         lines = (TOP / f"playbooks/{name}.yml").read_text(encoding="utf-8").splitlines()[1:]
         comment = "\n".join(line[2:] for line in takewhile(lambda line: line.startswith("#"), lines))
-        parts += [f"## metal.nodenet.{name}", *(_block(name, block) for block in re.split(r"\n\n+", comment))]
-    return "\n\n".join(parts) + "\n"
-
-
-def index_entries() -> Iterator[tuple[str, str, str]]:
-    """Yield the name of each variable, a link to each playbook's row for it, and the description there."""
-    for name, variable in VARIABLES.items():
-        for playbook, text in variable.rows.items():
-            yield name, f"[{playbook}](playbooks.md#{playbook}-{name})", _NAME.sub(r"`\g<0>`", text.splitlines()[0])
+        parts += [f"### metal.nodenet.{name}", *(_block(name, block) for block in re.split(r"\n\n+", comment))]
+    return "\n\n".join(parts)
 
 
 def _block(playbook: str, block: str) -> str:

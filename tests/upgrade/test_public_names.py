@@ -41,7 +41,7 @@ def is_internal(entry: dict[str, Any]) -> bool:
 
 def options(prefix, entries):
     for name, entry in (entries or {}).items():
-        # See OTHERS in tests/tools/role_docs.py, and NOT_FOR_TASKS in tests/tools/plugin_docs.py.
+        # See OTHERS and NOT_FOR_TASKS in tests/tools/plugin_docs.py.
         if name == "other variables" or is_internal(entry):
             continue
         choices = entry.get("choices") or item_choices(entry)

@@ -18,13 +18,13 @@ argument_specs:
         default: true
       node_kube_nat: &node_kube_nat
         description:
-          - Run the role C(kube_nat). Its variables C(kube_nat_*) apply.
+          - Write the rules of Services with the role C(kube_nat). Its variables C(kube_nat_*) apply.
           - With V(false), a node on which kube-proxy runs forgets the Services that an earlier run has stored.
         type: bool
         default: true
       node_calico_nat: &node_calico_nat
         description:
-          - Run the role C(calico_nat). Its variables C(calico_nat_*) apply.
+          - Write Calico's rules with the role C(calico_nat). Its variables C(calico_nat_*) apply.
         type: bool
         default: false
       node_persistence: &node_persistence
@@ -170,7 +170,7 @@ argument_specs:
           - The expected C(plan_sha256) of each module, by module name. A module with another plan fails before it
             writes.
         type: dict
-      # See OTHERS in tests/tools/role_docs.py.
+      # See OTHERS in tests/tools/plugin_docs.py.
       other variables:
         description:
           - This entry is not a variable. It lets the role take these as role parameters, too.

@@ -156,7 +156,7 @@ def _linked_pages(name: str) -> set[Path]:
 
 
 def test_every_page_is_in_an_index() -> None:
-    listed = _linked_pages("README.md") | _linked_pages("reference.md")
+    listed = _linked_pages("README.md") | _linked_pages("variable-index.md")
     assert set((_TOP / "docs").rglob("*.md")) - listed == {_TOP / "docs/README.md"}
 
 
@@ -172,7 +172,7 @@ def test_the_contents_and_the_site_have_the_same_parts() -> None:
 
 
 def test_each_variable_of_the_playbooks_has_a_row() -> None:
-    in_tables = {anchor.partition("-")[2] for anchor in _id(_text(_TOP / "docs/playbooks.md"))}
+    in_tables = {anchor.partition("-")[2] for anchor in _id(_text(_TOP / "docs/variable-index.md"))}
     assert {name for name in in_tables if name.startswith("nodenet_")} == PLAYBOOK_VARIABLES
 
 

@@ -4,7 +4,7 @@
 """Declares each variable of the playbooks once.
 
 The checks of names, the values that ``resolver.py`` returns, the settings of a change window, what a plan pins, and
-the tables of ``docs/playbooks.md`` follow from this table.
+the tables of ``docs/variable-index.md`` follow from this table.
 """
 
 from __future__ import annotations
@@ -291,7 +291,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
                   "address selects the Node"}, computed_default="its host name in lower case", per_host=True,
         may_be_empty=True),
     "node_calico_nat": PlaybookVariable("bool", "verify", {
-        "verify": "whether to compare Calico's rules. By default, they are compared if the cluster has Calico"},
+        "verify": "switches the writing of Calico's rules on. An audit compares them if this is true, or if it is not "
+                  "set and the cluster has Calico"},
         per_host=True),
     "follow_kubeconfig": PlaybookVariable("path", "follow", {
         "follow": "kubeconfig that may create the account. With follow_context, it defaults to that of "
