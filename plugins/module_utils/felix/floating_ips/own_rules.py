@@ -52,12 +52,16 @@ def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Coll
         chains[own_table.FIP_SNAT] = base_chain("nat", "postrouting", _SNAT_PRIORITY, snat)
     if announced:
         sets[own_table.FIP_ANNOUNCED] = set_of_addresses(family, announced)
-        # Packets that belong to no tracked connection are not translated, and would circle. Neighbour discovery is
-        # untracked, and the kernel answers it instead of forwarding it.
-        match = "" if family == IPV4 else " ct state != untracked"
-        chains[own_table.FIP_FORWARD] = base_chain("filter", "forward", _FORWARD_PRIORITY,
-                                                   [f"{ip} daddr @{own_table.FIP_ANNOUNCED}{match} drop"])
+        chains[own_table.FIP_FORWARD] = _forward_chain(family)
     return NftTable(sets, chains) if chains else None
+
+
+def _forward_chain(family: str) -> NftChain:
+    """Return the chain that drops the packets to announced addresses that nothing has translated. They would circle."""
+    # Neighbour discovery is untracked, and the kernel answers it instead of forwarding it.
+    match = "" if family == IPV4 else " ct state != untracked"
+    return base_chain("filter", "forward", _FORWARD_PRIORITY,
+                      [f"{NFT_FAMILIES[family]} daddr @{own_table.FIP_ANNOUNCED}{match} drop"])
 
 
 def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> NftChain:
