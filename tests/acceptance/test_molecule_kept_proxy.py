@@ -13,10 +13,13 @@ from xml.etree import ElementTree
 
 import pytest
 from support.harness.ci_jobs import commit, git
+from support.samples.builders import running_pod
 from support.samples.kept_proxy_repository import FLOATING_IP, ITEMS, LOAD_BALANCER_IP, VARIABLES
 from support.samples.user_repository import write_files
 
 pytestmark = pytest.mark.timeout(1500)
+SMTP = {"external": "192.0.2.25", "endpoint": "mail/smtp-0"}
+IMAP = {"external": "2001:db8::26", "endpoint": "mail/imap-0"}
 
 
 def inventory(**variables):
@@ -84,3 +87,41 @@ def test_a_review_sees_the_services_after_a_firewall_has_flushed_them(molecule, 
     molecule("converge", succeeds=passes, NODENET_BASE="HEAD")
     for text in texts:
         assert text in (tmp_path / "molecule/nodenet/review.md").read_text()
+
+
+def write_own_addresses(folder):
+    write_files(folder, inventory(
+        calico_nat_masq_pools=[],
+        calico_nat_floating_ip_mappings=[{**SMTP, "announce": True, "outgoing": True, "ports": [25, 587]},
+                                         {**IMAP, "announce": True}],
+        node_egress=[{"from": "billing/*", "to": ["198.51.100.10/32"], "address": "192.0.2.50"},
+                     {"from": "10.244.0.0/16", "to": ["198.51.100.128/25"], "address": "keep"}],
+        node_expect=[{"from": "billing/*", "to": "198.51.100.10:443", "seen_as": "192.0.2.50"}]))
+
+
+def test_own_addresses_pass_a_review_and_verify_and_fail_without_their_rules(molecule, tmp_path):
+    pods = [running_pod("billing/job-0", "node1", "10.244.1.7"), running_pod("billing/job-1", "node1", "10.244.1.9"),
+            running_pod("mail/imap-0", "node2", "10.244.2.26", "fd00:10:244:2::26")]
+    write_files(tmp_path, {"cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": [*ITEMS, *pods]}),
+                           **inventory(calico_nat_masq_pools=[], calico_nat_floating_ip_mappings=[], node_expect=[])})
+    git(tmp_path, "init", "--quiet")
+    commit(tmp_path)
+    write_own_addresses(tmp_path)
+    for step in ("converge", "idempotence", "verify"):
+        molecule(step, NODENET_BASE="HEAD")
+    assert "The review has found no loss" in (tmp_path / "molecule/nodenet/review.md").read_text()
+    passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
+    own = {name for name in passed if re.search("source address|floating IP|expectation", name)}
+    for part in ("billing/*: source address of 10.244.1.9", "kept source address", "as the source", "closed port",
+                 "floating IP, tcp 192.0.2.25 587", "udp 2001:db8::26 8080", "expectation, tcp 198.51.100.10 443"):
+        assert any(part in name for name in own), part
+
+    # The playbook's variables beat those of the inventory, from which the checks come.
+    write_files(tmp_path, {
+        "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], "vars": {
+            "node_egress": [], "calico_nat_floating_ip_mappings": [{**SMTP, "announce": True}, IMAP]}}],
+        "molecule/nodenet/config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
+                                                 "playbook": "site.yml"}})
+    molecule("converge")
+    molecule("verify", succeeds=False)
+    assert junit_cases(tmp_path, "failure") == {name for name in own if "floating IP, tcp 192.0.2.25" not in name}
