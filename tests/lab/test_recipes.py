@@ -15,7 +15,7 @@ from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of
 from lab.readme_site import EXPORT, FOLLOW, REVIEW, UNDO, WRITE
 from support.harness.manual_page import blocks_of, matches
-from support.packets.traffic import Reply
+from support.packets.traffic import Reply, run_server
 
 _FILES = "/var/lib/nodenet /run/nodenet-code /etc/sysctl.d/*nodenet* /etc/modules-load.d/nodenet*"
 
@@ -71,6 +71,22 @@ def test_move_a_floating_ip(calico_site):
     assert matches(output.text, reviewed.stdout), reviewed.stdout
 
 
+def test_give_a_pod_its_own_address(calico_site):
+    site = calico_site
+    site.start_smtp(1)
+    site.change("server1", "ip route replace default via 10.244.1.1 src 10.244.1.30",
+                "ip route replace default via 10.244.1.1")
+    # A new disk does not end an announcement.
+    site.cleanup.callback(site.type, "ansible-playbook -i inventory.yml metal.nodenet.remove")
+    follow_blocks(site, [*recipe("Give a pod its own address"), recipe("Move a floating IP")[1]])
+    site.review_and_write()
+    with run_server(site.network["server1"], "smtp", 25):
+        assert site.reply("client", "192.0.2.25", 25) == Reply("smtp", OUTSIDE)
+    assert site.probe("client", "192.0.2.25", SERVER_PORT) is site.probe("client", "192.0.2.25", 22) is None
+    assert site.reply("server1", OUTSIDE) == Reply("outside", "192.0.2.25")
+    assert site.reply("pod1", OUTSIDE) == Reply("outside", node_address(1))
+
+
 def test_add_a_pool_and_undo_that(calico_site):
     site = calico_site
     site.add("pod1", "address 10.245.1.20/32 dev eth0")
@@ -115,6 +131,24 @@ def test_block_a_range(calico_site):
     site.review_and_write()
     assert site.probe("pod1", "10.96.9.9", SERVER_PORT) is None
     site.assert_services_work()
+
+
+def test_give_a_namespace_its_own_source_address(site):
+    partner, office = "198.51.100.200", "198.51.100.70"
+    site.add_calico()
+    site.set_up()
+    for address in (partner, office):
+        site.add("client", f"address {address}/32 dev eth0")
+    for number in (1, 2):
+        site.add(f"node{number}", f"route 198.51.100.0/24 via {OUTSIDE}")
+        site.add("client", f"route 10.244.{number}.0/24 via {node_address(number)}")
+        site.cleanup.callback(site.network[f"node{number}"].status, "ip", "address", "delete",
+                              f"192.0.2.2{number}/24", "dev", "eth0")
+    follow_blocks(site, recipe("Give a namespace its own source address"))
+    site.review_and_write()
+    assert [site.reply("pod1", server).client for server in (partner, office, OUTSIDE)] == [
+        "192.0.2.21", "10.244.1.20", node_address(1)]
+    assert [site.reply("pod2", server).client for server in (partner, office)] == [node_address(2), "10.244.2.20"]
 
 
 def test_add_a_node_to_followed_ones(site):
