@@ -4,6 +4,9 @@
 """Finds the edit that causes each effect of a run. It plans the run again, patch by patch.
 
 The summary reads the result. A verdict takes a loss for that of an edit unless the result shows another cause.
+
+The repair of drift comes first, then each option, then the Services, pools, floating IPs and blocked ranges. An effect
+that needs two edits belongs to the later one. Without a record of the last run, drift looks like an edit.
 """
 
 from __future__ import annotations

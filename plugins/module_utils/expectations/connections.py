@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Turns an expectation into the connections that one node must handle. A review traces them; Molecule sends them."""
+"""Turns an expectation into the connections that one node must handle. A review traces them; Molecule sends them.
+
+A connection from the cluster begins on the node of its client. One from outside enters at each host for a Service, and
+at the node that has the destination for a Node, a pod or a floating IP. ``via`` replaces that choice. A headless
+Service stands for its endpoints, and a network for its pods, its Nodes and its addresses outside the cluster.
+"""
 
 from __future__ import annotations
 

@@ -96,7 +96,7 @@ class ExpectedTarget(NamedTuple):
 
 
 class Expectation(NamedTuple):
-    """A valid entry. docs/expectations.md describes the keys."""
+    """A valid entry. docs/losses.md describes the keys."""
 
     source: str
     to: str

@@ -150,14 +150,14 @@ argument_specs:
         description:
           - Connections that must work, or must not. Each entry has the keys C(from) and C(to), and can have C(works),
             C(masqueraded), C(seen_as), C(reaches), C(via), C(frontend), C(family) and C(name). A run that breaks one is
-            refused. Variables such as C(node_expect__edge) add entries. See docs/expectations.md.
+            refused. Variables such as C(node_expect__edge) add entries. See docs/losses.md.
         type: list
         elements: dict
       node_probe_expectations: &node_probe_expectations
         description:
           - Connect to the cluster's DNS, its API server and the destinations of O(node_expect) before and after each
             write, and roll back if one stops working. It is on unless you set it to false. With true, a write stops
-            if it cannot try your entries. See docs/expectations.md.
+            if it cannot try your entries. See docs/losses.md.
         type: bool
       node_guard: &node_guard
         description:

@@ -26,7 +26,7 @@ _LONGEST_RUN = 600
 SYNC_PERIOD = 10
 _COLLECTION = "ansible_collections/metal/nodenet"
 _ROLE = {"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}
-#: docs/plans.md, "Several plays and batches": a play that cannot look ahead needs this one before it.
+#: docs/losses.md, "Several plays and batches": a play that cannot look ahead needs this one before it.
 _FIRST_PLAY = {"hosts": "nodes", "gather_facts": False,
                "tasks": [{"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}]}
 #: The host of the first of two plays, and the copy of the last review.

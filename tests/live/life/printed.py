@@ -35,7 +35,7 @@ class PrintedCommands:
         world.check_connections(3)
 
     def _check_undo(self, text, run, limit):
-        """docs/rollback.md, "Select the run". Tell the model what the command must have done, and return that."""
+        """docs/runbook.md, "Roll back or remove". Tell the model what the command must have done, and return that."""
         model = self._model
         # A run that has changed no node has no number.
         number = model.run_ids.get(re.search(r"nodenet_rollback_run=(\S+)", text)[1])

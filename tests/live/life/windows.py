@@ -46,13 +46,13 @@ class Change(NamedTuple):
 
     @property
     def has_unchecked_move(self):
-        """docs/plans.md, "Several plays and batches": a play knows only what earlier ones have written."""
+        """docs/losses.md, "Several plays and batches": a play knows only what earlier ones have written."""
         return self.two_plays and any(old == FIRST_HOST or (new == FIRST_HOST and address in self.old[new].floating)
                                       for address, (old, new, _pod) in self.moves.items())
 
     @property
     def may_have_losses(self):
-        """docs/plans.md, "The summary": to block a range without Services is a loss, even if no test connects to it."""
+        """docs/losses.md, "What is a loss": to block a range without Services is a loss, even if no test connects to it."""
         return bool(self.losses) or any(is_in(address, self.new[host].ranges - self.old[host].ranges)
                                         for host in self.new for address in FAR.values())
 
@@ -68,7 +68,7 @@ class Change(NamedTuple):
 
 
 def _losses(old, new):
-    """docs/plans.md, "Nodes that join, leave or are down": a node without rules can lose only what its pods reach."""
+    """A node without rules can lose only what its pods reach."""
     return {attempt for attempt in predict(old).keys() - predict(new).keys()
             if attempt.host != "neighbour" or old[first_node(attempt)].objects}
 
@@ -93,7 +93,7 @@ class Review(NamedTuple):
     def shows(self, attempts):
         """Return those connections of which it has said that they will fail."""
         working = predict(self.change.new)
-        # docs/plans.md, "Accept a loss": an exact name stays valid in batches, with --limit and while pods move.
+        # docs/losses.md, "Accept a loss": an exact name stays valid in batches, with --limit and while pods move.
         failing = {on_any_node(attempt) for attempt in ATTEMPTS
                    if attempt not in working and first_node(attempt) in (None, *self.change.new)}
         return {attempt for attempt in attempts if on_any_node(attempt) in failing and is_about(attempt, self.subjects)}
@@ -115,11 +115,11 @@ class Windows:
         self._world.export(export)
         old, new = model.rules(hosts), model.desired(hosts)
         may_move = self._controller.variables["nodenet_current_endpoints"]
-        # docs/plans.md, "Nodes that join, leave or are down": a verdict is only about the hosts that it has read.
+        # docs/losses.md, "What a review cannot see": a verdict is only about the hosts that it has read.
         change = Change(old, new, _losses(old, new),
                         {host for host in old if model.nodes[host].shares_objects or model.nodes[host].keeps_objects},
                         (self._controller.folder / "cluster.json").read_text(),
-                        # docs/expectations.md: a plan pins the entries of node_expect.
+                        # docs/losses.md: a plan pins the entries of node_expect.
                         {host: (model.pinned_state(host, may_move), way == "guarded") for host in old}, two_plays)
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
 
@@ -300,7 +300,7 @@ class Windows:
     def _ended_guards(self, earlier: dict[str, dict[str, Any]]) -> tuple[list[str], list[str]]:
         """Return the hosts that have had a guard since ``earlier``, and those of them that were rolled back.
 
-        docs/expectations.md, "What is rolled back": a failure undoes its whole batch. The role chooses the batches,
+        docs/runbook.md, "Batches": a failure undoes its whole batch. The role chooses the batches,
         so the nodes tell which of them have confirmed. The check of the connections then shows whether that is true.
         """
         machines = self._world.machines
@@ -333,7 +333,7 @@ class Windows:
         review = self.last_review
         is_reviewed = review and change.is_part_of(review.change)
         if pin:
-            # docs/plans.md, "What a plan pins"
+            # docs/losses.md, "What a plan pins"
             may_move = self._controller.variables["nodenet_current_endpoints"]
             all_follow = review.change.followed == review.change.old.keys()
             has_same_input = change.export == review.change.export or may_move or all_follow
@@ -353,7 +353,7 @@ class Windows:
         if not accept or not review:
             return set()
         if accept == "names" and not pin:
-            # docs/plans.md, "Accept a loss": a name without codes accepts every loss of its subject.
+            # docs/losses.md, "Accept a loss": a name without codes accepts every loss of its subject.
             return {attempt for attempt in broken if is_about(attempt, review.subjects)}
         return review.shows(broken)
 
@@ -377,7 +377,7 @@ class Windows:
         model = self._model
         nodes = model.undone_by_rollback()
         run = self._world.run("metal.nodenet.rollback")
-        # docs/rollback.md, "Select the run": a rollback stops rather than undo later changes without a guard.
+        # docs/runbook.md, "Roll back or remove": a rollback stops rather than undo later changes without a guard.
         demand(not (run.code and nodes) or any(node.undo.later & node.undo.modules for node in nodes), 3,
                "the rollback has failed")
         for host, node in model.nodes.items():

@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Names what a change does to connections."""
+"""Names what a change does to connections.
+
+A change is judged on the first node that translates or masquerades the packet, and counts if it occurs on any
+interface. An effect on a network does not list single addresses that have rules of their own. If one table drops a
+connection and another of the same priority rejects it, either can be named.
+"""
 
 from __future__ import annotations
 

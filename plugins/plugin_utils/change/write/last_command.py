@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides from the log and the histories of the nodes which run the plain rollback undoes."""
+"""Decides from the log and the histories of the nodes which run the plain rollback undoes.
+
+Each command that may write counts, also ``prepare``, ``remove``, ``follow`` and ``ipvs_cleanup``. Of two that overlap,
+the one that has started later is the last, unless the other fails after that. If the last command is unknown or has no
+run on these nodes, nothing is undone: the run before it may be a good one.
+"""
 
 from __future__ import annotations
 

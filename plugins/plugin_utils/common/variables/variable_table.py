@@ -165,13 +165,13 @@ VARIABLES: dict[str, PlaybookVariable] = {
                          "in each directory of nodenet_proposed, for the base and the head"}, may_be_empty=True),
     "nodenet_refuse": _setting("list", "plan apply prepare remove molecule_init", {
         "plan": "effects on connections that fail the plan. With losses, it fails if the summary has a red line",
-        "apply": "effects on connections that this run must not have, such as [losses]. See docs/plans.md. It adds "
+        "apply": "effects on connections that this run must not have, such as [losses]. See docs/losses.md. It adds "
                  "to node_refuse, kube_nat_refuse and calico_nat_refuse"},
         pin=Pin.MORE_ENTRIES, choices=REFUSABLE),
     "nodenet_accept": _setting("list", "plan apply prepare remove", {
         "plan": "subjects whose losses and unknown changes are not refused, as the summary prints them, such as "
                 "shop/old-web, 198.51.100.10 or HelmRelease/*, or the exact names that a refusal prints. It adds to "
-                "node_accept. See docs/plans.md",
+                "node_accept. See docs/losses.md",
         "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown"},
         protects=False, harmless=_ACCEPTS_SHOWN),
     "nodenet_serial": _setting("list", "apply prepare remove ipvs_cleanup", {
@@ -279,7 +279,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     **dict.fromkeys(("node_refuse", "kube_nat_refuse", "calico_nat_refuse"),
                     _setting("list", "plan apply remove", {}, pin=Pin.MORE_ENTRIES, choices=REFUSABLE)),
     "node_expect": _setting("list", "plan apply verify collect", {
-        "verify": "connections that must work, or must not. See docs/expectations.md#in-an-audit"},
+        "verify": "connections that must work, or must not. See docs/losses.md#in-an-audit"},
         pin=Pin.MORE_ENTRIES, elements="raw"),
     "node_probe_expectations": _setting("bool", "plan apply", {}, default=True, pin=Pin.ON),
     "node_accept": _setting("list", "plan apply remove", {}, protects=False, harmless=_ACCEPTS_SHOWN),

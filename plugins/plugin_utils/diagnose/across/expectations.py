@@ -25,7 +25,7 @@ from ...common.expected.outcomes import TracedFleet, judge_expectations, used_st
 from ...common.expected.paths import PathEnd
 
 EXPECTATION_FAILS = Code(
-    "expectation-fails", BROKEN, "a connection of [`node_expect`](expectations.md#in-an-audit) fails, or has another "
+    "expectation-fails", BROKEN, "a connection of [`node_expect`](losses.md#in-an-audit) fails, or has another "
     "source or receiver", "Repair what the message names. If another program has lost its rule, let it write that "
     "again. If the connection is no longer needed, change node_expect")
 FORBIDDEN_OPEN = Code(
