@@ -219,7 +219,7 @@ class FleetModel:
         return pod, node.stored._replace(objects=None), is_followed, node.has_kube_proxy, self.null
 
     def undone_by_rollback(self):
-        """Return the nodes that have the newest run. docs/runbook.md, "Roll back or remove", has the cases without any."""
+        """Return the nodes that have the newest run. docs/runbook.md has the cases without any."""
         nodes = [self.nodes[host] for host in self.members]
         if not all(node.is_up for node in nodes):
             return []
@@ -227,11 +227,11 @@ class FleetModel:
         return [node for node in nodes if node.undo and node.undo.run == newest]
 
     def roll_back(self, node, is_named):
-        """docs/runbook.md, "Roll back or remove": only with the id of the run, it also undoes later unguarded changes."""
+        """docs/runbook.md, "What a rollback leaves": only with the id, it also undoes later unguarded changes."""
         undo, node.undo = node.undo, None
         modules = undo.modules if is_named else undo.modules - undo.later
         fields = _fields(modules)
-        # docs/runbook.md, "What a rollback leaves": only rules that the run has written, and none of a running kube-proxy.
+        # docs/runbook.md, "What a rollback leaves": only rules of the run, and none of a running kube-proxy.
         written = _fields(modules & undo.written) - set(PROXY if node.has_kube_proxy else ())
         # docs/follow.md, "Changes on a followed node": a rollback restores the old options with the present endpoints.
         if node.has_followed_objects and undo.stored.objects:

@@ -52,7 +52,7 @@ class Change(NamedTuple):
 
     @property
     def may_have_losses(self):
-        """docs/losses.md, "What is a loss": to block a range without Services is a loss, even if no test connects to it."""
+        """docs/losses.md, "What is a loss": to block a range without Services is a loss, even if it is unused."""
         return bool(self.losses) or any(is_in(address, self.new[host].ranges - self.old[host].ranges)
                                         for host in self.new for address in FAR.values())
 
