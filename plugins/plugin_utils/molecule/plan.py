@@ -103,10 +103,7 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     add_unsent(expected, tested, checks)
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
-    add_lacking_mappings(export, nodes, checks)
-    egress = [CalicoChecks(export, node).egress_checks() for node in nodes]
-    add_entries_without_pods(export, egress, checks)
-    add_shared_addresses(egress, checks)
+    _add_contradictions_between(export, nodes, checks)
     if choice.identifying and choice.same_as:
         checks.left_out["differences in values that seem to identify a host"] = choice.identifying
     _note_other_firewalls(export, network, checks)
@@ -225,6 +222,14 @@ def _add_contradictions(export: Export, node: Node, checks: Checks) -> None:
         if networks and addresses and not any(is_within(address, networks) for address in addresses):
             checks.fail(node, "node port addresses", node.host,
                         f"kube_nat_nodeport_addresses has none of the Node's addresses {', '.join(addresses)}")
+
+
+def _add_contradictions_between(export: Export, nodes: Sequence[Node], checks: Checks) -> None:
+    """Add the failures that only the entries of all hosts together show."""
+    add_lacking_mappings(export, nodes, checks)
+    egress = [CalicoChecks(export, node).egress_checks() for node in nodes]
+    add_entries_without_pods(export, egress, checks)
+    add_shared_addresses(egress, checks)
 
 
 def _add_remaining_endpoints(export: Export, node: Node, checks: Checks) -> None:

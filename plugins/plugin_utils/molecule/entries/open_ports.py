@@ -19,13 +19,16 @@ def tested_ports(given: object) -> dict[tuple[str, int], bool]:
     """
     if given is None:
         return {(protocol, PORT): True for protocol in PROTOCOLS}
-    ranges = []
-    for text in check_type_list(given):
-        numbers, _slash, protocol = str(text).strip().lower().partition("/")
-        first, _dash, last = numbers.partition("-")
-        ranges.append((protocol or "tcp", range(int(first), int(last or first) + 1)))
+    ranges = list(map(_port_range, check_type_list(given)))
     ends = {number for _protocol, ports in ranges for number in (ports.start, ports.stop - 1)}
     beside = {(protocol, number) for protocol, ports in ranges for number in (ports.start - 1, ports.stop)
               if protocol in PROTOCOLS and 0 < number < 65536}
     return {(protocol, number): any(protocol == its_protocol and number in ports for its_protocol, ports in ranges)
             for protocol, number in sorted({*beside, *((name, end) for name in PROTOCOLS for end in {*ends, PORT})})}
+
+
+def _port_range(given: object) -> tuple[str, range]:
+    """Return the protocol and the ports of a value such as ``25`` or ``6000-6009/udp``."""
+    numbers, _slash, protocol = str(given).strip().lower().partition("/")
+    first, _dash, last = numbers.partition("-")
+    return protocol or "tcp", range(int(first), int(last or first) + 1)
