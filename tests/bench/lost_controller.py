@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Measure the outage if the controller is lost: ``python tests/bench/lost_controller.py [RUNS [CASE...]]`` (as root).
 
-A node with systemd and sshd has the README's variables, and the default time for its guard. The role gives a Service an
+A node with systemd and sshd has the manual's variables, and the default time for its guard. The role gives a Service an
 endpoint that drops all packets, and a pod keeps connecting to it. Each figure is the time from the first connection
 that fails to the next one that works. There are five runs of each case by default:
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Measure the README's ``site.yml``: ``python tests/bench/rollout.py [NODES [LATE_NODES]]`` (as root).
+"""Measure the guide's ``site.yml``: ``python tests/bench/rollout.py [NODES [LATE_NODES]]`` (as root).
 
 Twelve nodes by default have 100 Services, Calico's masquerading and no pods. The edit blocks one range. Each figure is
 the CPU time of controller and nodes in one run with five forks, divided by that of one ``ping`` task. The last one is
@@ -26,6 +26,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from bench.clusters import cluster
 from bench.window_review import PYTHON, run
+from support.harness.first_steps import FILES
 from support.harness.fleet import TOP, Fleet
 from support.harness.node import enter_namespace, node
 from support.networks.tried_site import routed_pod
@@ -60,8 +61,7 @@ def prepare(stack, nodes):
         (folder / f"python-{name}").chmod(0o755)
     objects = cluster(100, 5)
     fleet.write("cluster.json", {"kind": "List", "items": [item for item in objects if item["kind"] != "Node"]})
-    play = re.search(r"file: site.yml -->\n```yaml\n(.*?)```", (TOP / "README.md").read_text(), re.DOTALL)[1]
-    (folder / "site.yml").write_text(f"{play}  gather_facts: false\n")
+    (folder / "site.yml").write_text(FILES["site.yml"])
     fleet.write("ping.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [{"ansible.builtin.ping": None}]}])
     measure(fleet, "site.yml", "-e", UNPROTECTED)
     return router, fleet

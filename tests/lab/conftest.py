@@ -2,7 +2,7 @@
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The fixtures ``lab`` (three nodes without kubelets), ``cluster`` (two nodes with kubelets and pods), and ``site``
-(the README's example on nodes with systemd).
+(the manual's inventory for nodes without kube-proxy, on nodes with systemd).
 
 Test files share one lab, so a test undoes what would disturb others. A file that cannot do that has the marker
 ``spoils_lab``: it runs after the others, and the next file gets a new lab. So does the file after a failed test.
@@ -111,7 +111,7 @@ def running_site(shared_lab: SharedLab, tmp_path_factory: pytest.TempPathFactory
 
 @pytest.fixture
 def site(running_site: ReadmeSite) -> Iterator[ReadmeSite]:
-    """New nodes without rules, the first objects, and the README's three files."""
+    """New nodes without rules, the first objects, and the manual's three files."""
     with ExitStack() as cleanup:
         running_site.begin(cleanup)
         yield running_site

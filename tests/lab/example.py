@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The README's example in the lab, and clients of the Service web1 that connect while its pod is replaced."""
+"""The manual's first files in the lab, and clients of the Service web1 that connect while its pod is replaced."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SITE = "../nodes"
 
 
 def save_readme_files(lab: Lab) -> None:
-    """Export the cluster and save the files, as the README does, for three nodes."""
+    """Export the cluster and save the files, as the manual does without kube-proxy, for three nodes."""
     save_files(lab, readme.COMMANDS[0], readme.FILES)
 
 

@@ -7,22 +7,15 @@ from __future__ import annotations
 
 from lab.cluster import Lab
 from lab.example import SITE
-from lab.readme import TOP
+from support.harness.first_steps import section_of
 from support.harness.manual_page import PageBlock, matches, saving_commands
 from support.harness.playbooks import PlaybookRun
 
-
-def section_of(page: str, heading: str = "") -> str:
-    """Return the text below a heading of a page in docs, by default that below its title."""
-    text = (TOP / "docs" / page).read_text(encoding="utf-8")
-    if heading:
-        _before, found, text = text.partition(f"\n## {heading}\n")
-        assert found, f"{page} has no section {heading}"
-    return text.partition("\n## ")[0]
+__all__ = ["follow_blocks", "section_of", "type_commands"]
 
 
 def type_commands(lab: Lab, commands: str) -> PlaybookRun:
-    """Run commands in the directory of the README's files."""
+    """Run commands in the directory of the inventory."""
     done = lab.ctl.run("env", "-C", SITE, "bash", "-ec", commands)
     print(f"$ {commands.strip()}\n{done.stdout[-4000:]}{done.stderr}")
     return PlaybookRun(done.returncode, done.stdout, done.stderr)

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The installation, the example and the audit of README.md."""
+"""The installation, the example and the audit of README.md, and the files with which the guides begin."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import re
 import shlex
 from pathlib import Path
 
+from support.harness import first_steps
 from support.harness.manual_page import blocks_of
 
 TOP = Path(__file__).parents[2]
@@ -25,8 +26,7 @@ INSTALL = shlex.split(_find(r"^(ansible-galaxy .*)"))
 INVENTORY_FILE = _find(r"> (\S+\.nodenet\.yml)")
 INVENTORY = _find(r"^echo '(.*)' >") + "\n"
 AUDIT = shlex.split(_find(r"^(ansible-playbook .*metal\.nodenet\.verify.*)"))
-_EXAMPLE = _README.partition("\n## Review a change\n")[2].partition("\n## ")[0]
-FILES = {block.argument: block.text for block in blocks_of(_EXAMPLE) if block.kind == "file"}
-#: Its blocks of commands: export, check, write, undo.
-COMMANDS = re.findall(r"(?s)```sh\n(.*?)```", _EXAMPLE)
+EXAMPLE = blocks_of(_README)
+#: For nodes without kube-proxy. The commands are export, review, write and undo.
+FILES, COMMANDS = first_steps.PLAIN_FILES, first_steps.PLAIN_COMMANDS
 USER = _find(r"--user (\w+)")

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The README's example in a lab whose nodes have systemd, a journal and a disk, and no kube-proxy.
+"""The manual's first files in a lab whose nodes have systemd, a journal and a disk, and no kube-proxy.
 
     web1, web2            10.96.0.8N:80, node port 3008N   serverN
     old                   10.96.0.89:80                    server1
@@ -24,10 +24,10 @@ from lab.example import SITE
 from lab.machine import SHARED, Machine
 from lab.network import NUMBERS, node_address, server_address
 from lab.nodes import add_kubelet_chains, set_up_node
-from lab.pages import follow_blocks, section_of, type_commands
+from lab.pages import follow_blocks, type_commands
 from lab.proxy import KubeProxy
 from support.harness import preloading
-from support.harness.manual_page import blocks_of
+from support.harness.first_steps import CALICO
 from support.harness.playbooks import PlaybookRun
 from support.harness.systemd_machine import systemd_machine
 from support.harness.waiting import wait_until
@@ -164,7 +164,7 @@ class ReadmeSite(Lab):
         self.change(host, f"ip {kind} add {rest}", f"ip {kind} delete {rest}")
 
     def type(self, commands: str) -> PlaybookRun:
-        """Run commands on the controller, in the directory of the README's files."""
+        """Run commands on the controller, in the directory of the inventory."""
         return type_commands(self, commands)
 
     def on_console(self, name: str, commands: str) -> str:
@@ -177,14 +177,14 @@ class ReadmeSite(Lab):
 
     def add_calico(self) -> None:
         """Save the guide's file for Calico's rules."""
-        follow_blocks(self, blocks_of(section_of("guide/role.md", "Add Calico's rules"))[:1])
+        follow_blocks(self, [CALICO])
 
     def set_up(self) -> None:
         """Write the rules without a review, to get to the state in which a procedure begins."""
         self.type(REVIEW.removesuffix(" --check")).ok()
 
     def review_and_write(self, options: str = "") -> tuple[PlaybookRun, PlaybookRun]:
-        """Run the README's two commands, which must succeed."""
+        """Review and write. Both must succeed."""
         return self.type(f"{REVIEW} {options}").ok(), self.type(f"{WRITE} {options}").ok()
 
     def accept(self, refused: PlaybookRun) -> PlaybookRun:
@@ -197,7 +197,7 @@ class ReadmeSite(Lab):
         return request(self.network[host], "tcp", address, port, seconds=10)
 
     def assert_services_work(self, *numbers: int) -> None:
-        """Connect to web2 from the pods of these nodes, by default of those in the README's inventory."""
+        """Connect to web2 from the pods of these nodes, by default of those in the inventory."""
         for number in numbers or (1, 2):
             assert self.reply(f"pod{number}", "10.96.0.82", 80) == Reply("server2", f"10.244.{number}.20")
 

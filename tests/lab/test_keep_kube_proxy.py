@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs docs/guide/keep-kube-proxy.md as written, while clients connect to a Service through each node.
+"""Runs docs/guide/first-write.md as written, while clients connect to a Service through each node.
 
 kube-proxy is in iptables mode on node1 (nft) and node2 (legacy), and in nftables mode on node3. The CNI masquerades by
 itself: the plugin bridge on node1, and flannel on the others. Each test continues the one before it, as the sections of
@@ -29,14 +29,14 @@ from support.packets.traffic import run_server
 
 pytestmark = pytest.mark.spoils_lab
 
-_PAGE = (readme.TOP / "docs/guide/keep-kube-proxy.md").read_text(encoding="utf-8")
+_PAGE = (readme.TOP / "docs/guide/first-write.md").read_text(encoding="utf-8")
 _STATE = "/var/lib/nodenet"
 _FLOATING_IP, _SECOND_FLOATING_IP = "198.51.100.10", "198.51.100.11"
 _TIMEOUT = "net.netfilter.nf_conntrack_tcp_timeout_established"
 
 
 def _section(heading: str) -> list[PageBlock]:
-    return blocks_of(section_of("guide/keep-kube-proxy.md", heading))
+    return blocks_of(section_of("guide/first-write.md", heading))
 
 
 @contextmanager
@@ -201,7 +201,7 @@ def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab, c
 def test_the_follower_moves_the_floating_ip_and_leaves_the_rest_to_kube_proxy(
         lab: Lab, followers: dict[str, str]) -> None:
     with _without_lost_connections(lab):
-        [installed] = follow_blocks(lab, _section("When you need the follower"))
+        [installed] = follow_blocks(lab, _section("Follow pods"))
         command = re.findall(r"Start or restart: (/.* follow)", installed.stdout)[0].split()
         for name, node in lab.nodes.items():
             # As if kube-proxy's configuration had this value.
@@ -230,7 +230,7 @@ def test_the_undo_takes_back_an_edit_but_not_a_move(lab: Lab) -> None:
         _wait_for_smtp(lab, 2)
         move_web1(lab, 3)
         rules = _proxy_rules(lab)
-        follow_blocks(lab, _section("Undo"))
+        follow_blocks(lab, _section("Undo or remove")[:1])
     assert not _nodes_with_rule(lab, _SECOND_FLOATING_IP)
     _wait_for_smtp(lab, 2)
     assert _proxy_rules(lab) == rules
@@ -251,7 +251,7 @@ def test_remove_leaves_the_services(lab: Lab, cni: LabCni, followers: dict[str, 
         _stop_follower(lab, name, followers)
     rules = _proxy_rules(lab)
     with _without_lost_connections(lab):
-        [removal] = _section("Remove")
+        _undo, removal = _section("Undo or remove")
         listed = type_commands(lab, f"{removal.text.strip()} --check").ok()
         follow_blocks(lab, [removal])
         assert _proxy_rules(lab) == rules
@@ -262,9 +262,11 @@ def test_remove_leaves_the_services(lab: Lab, cni: LabCni, followers: dict[str, 
     assert all(node.run("test", "-e", _STATE).returncode for node in lab.nodes.values())
 
 
-def test_the_single_task_needs_the_route(lab: Lab) -> None:
+def test_the_task_of_the_readme_needs_a_route_for_an_address_outside_the_subnet(lab: Lab) -> None:
     with _without_lost_connections(lab):
-        follow_blocks(lab, _section("A floating IP as a single task"))
+        site = next(block for block in readme.EXAMPLE if block.argument == "site.yml")
+        routed = site.text.replace("192.0.2.25", _FLOATING_IP).replace(", announce: true", "")
+        follow_blocks(lab, [site._replace(text=routed), *_section("Run every night")])
     _wait_for_smtp(lab, 2)
     lab.exec("client", "ip", "route", "delete", _FLOATING_IP)
     assert not lab.probe("client", _FLOATING_IP, SERVER_PORT)

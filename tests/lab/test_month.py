@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Seeded nights beside a real kube-proxy, and with the README's inventory: see docs/develop/month.md."""
+"""Seeded nights beside a real kube-proxy, and with the manual's inventory for nodes without it."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The README's write, its printed undo and ``remove`` leave the rules of a running kube-proxy alone."""
+"""A write of the Services, its printed undo and ``remove`` leave the rules of a running kube-proxy alone."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ ProgramSearch = Callable[[], Sequence[OtherProgram]]
 
 SERVICE_MODULE = "kube_nat_chains"
 #: What a user can do about a running kube-proxy.
-KEEP_PROXY = "To keep it, leave out this module with node_kube_nat: false: see docs/guide/keep-kube-proxy.md"
+KEEP_PROXY = "To keep it, leave out this module with node_kube_nat: false: see docs/guide/first-write.md"
 PROXY_CHOICE = (f"{KEEP_PROXY}. To replace it, hand over to the role follow with the options that kube-proxy has: see "
                 "docs/follow.md")
 

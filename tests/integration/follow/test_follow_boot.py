@@ -15,7 +15,7 @@ import yaml
 from support.fakes.cluster_api import TOKEN, cluster_api
 from support.harness.ansible_cli import run_ansible
 from support.harness.fleet import TOP
-from support.harness.manual_page import blocks_of
+from support.harness.first_steps import CALICO, PLAIN_FILES
 from support.harness.node import node
 from support.harness.playbooks import PlaybookRun, changed, run_playbook
 from support.harness.systemd_machine import SITE, systemd_machine
@@ -41,7 +41,7 @@ COMMIT
 
 
 class BootedSite:
-    """The inventory of the README, a floating IP, pods on a bridge, and a cluster without Calico."""
+    """The manual's inventory without kube-proxy, a floating IP, pods on a bridge, and a cluster without Calico."""
 
     def __init__(self, stack, folder):
         self.folder = folder
@@ -77,11 +77,9 @@ class BootedSite:
         wait_until(lambda: self.node.status("ipset", "destroy") == 0, "the sets are gone")
         self.node.load("ipv4", KUBELET)
         self.machine = self._power.enter_context(systemd_machine("node1", self.node, self.folder))
-        text = (TOP / "README.md").read_text().partition("<!-- file: inventory.yml -->\n```yaml")[2]
-        inventory = yaml.safe_load(text.partition("```")[0])
-        calico = blocks_of((TOP / "docs/guide/role.md").read_text())[0].text
+        inventory = yaml.safe_load(PLAIN_FILES["inventory.yml"])
         inventory["nodes"]["hosts"] = {"node1": {
-            **yaml.safe_load(calico),
+            **yaml.safe_load(CALICO.text),
             **self.machine.host_variables(), "ansible_python_interpreter": "/var/lib/python3.13",
             "ansible_pipelining": True, "ansible_become": False, "node_prerequisites": False,
             "calico_nat_floating_ip_mappings": [{"external": FLOATING_IP, "internal": FLOATING_POD}],

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs the nightly commands of docs/guide/keep-kube-proxy.md, and compares their results with real connections."""
+"""Runs the nightly commands of docs/guide/first-write.md, and compares their results with real connections."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _FAILING = ("error", "broken", "drift")
 
 
 def _blocks(heading: str, kind: str) -> list[PageBlock]:
-    return [block for block in blocks_of(section_of("guide/keep-kube-proxy.md", heading)) if block.kind == kind]
+    return [block for block in blocks_of(section_of("guide/first-write.md", heading)) if block.kind == kind]
 
 
 class Month(MonthFaults):

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Exports the cluster and runs the README's playbook each night, with its inventory and no other setting."""
+"""Exports the cluster and runs the role each night, with the manual's inventory for nodes without kube-proxy."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class PlainMonth(MonthFaults):
     """No node has kube-proxy, and each has a CNI that masquerades. node3 joins and leaves the cluster."""
 
     def __init__(self, site: ReadmeSite, seed: int) -> None:
-        """Write the README's inventory for the first time."""
+        """Write the inventory for the first time."""
         super().__init__(site)
         self._pick = random.Random(seed)
         self._cni = LabCni(site, {1: "bridge", 2: "flannel", 3: "flannel"}, site.cleanup)

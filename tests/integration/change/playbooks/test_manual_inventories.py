@@ -9,12 +9,12 @@ from contextlib import ExitStack
 from typing import Any, NamedTuple
 
 import pytest
+from support.harness.first_steps import FILES, PLAIN_FILES
 from support.harness.fleet import TOP
-from support.harness.manual_page import blocks_of
 from support.networks.manual_site import NODES, OUTSIDE, SERVICES, ManualSite, export
 from support.packets.servers import working
 
-README, GUIDE, EXAMPLE = "README.md", "docs/guide/keep-kube-proxy.md", "playbooks/example"
+PLAIN, GUIDE, EXAMPLE = "docs/follow.md", "docs/guide/first-write.md", "playbooks/example"
 #: The commands that review and write, and the name of the review.
 WAYS = {"role": (["site.yml", "--check"], "site.yml", "review"),
         "apply": (["metal.nodenet.plan"], "metal.nodenet.apply", "plan")}
@@ -29,9 +29,8 @@ class Window(NamedTuple):
 
 
 def _save_files(page, folder):
-    for block in blocks_of((TOP / (README if page == EXAMPLE else page)).read_text(encoding="utf-8")):
-        if block.argument in ("site.yml", "inventory.yml"):
-            (folder / block.argument).write_text(block.text)
+    for name, text in (FILES if page == GUIDE else PLAIN_FILES).items():
+        (folder / name).write_text(text)
     if page == EXAMPLE:
         shutil.copytree(TOP / EXAMPLE, folder, dirs_exist_ok=True)
     (folder / ("cluster.yml" if page == EXAMPLE else "cluster.json")).write_text(export())
@@ -67,7 +66,7 @@ def _window(page, way, folder):
 
 @pytest.mark.play
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("page", [README, pytest.param(GUIDE, marks=pytest.mark.ci), EXAMPLE])
+@pytest.mark.parametrize("page", [PLAIN, pytest.param(GUIDE, marks=pytest.mark.ci), EXAMPLE])
 def test_role_and_apply_leave_the_same_rules_review_and_result(page, tmp_path):
     role, apply = (_window(page, way, tmp_path / way) for way in WAYS)
     assert role == apply

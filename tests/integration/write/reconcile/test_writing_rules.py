@@ -16,7 +16,7 @@ from support.packets.traffic import REFUSED, Reply, replying_server, request, ru
 pytestmark = pytest.mark.play
 
 _BLOCKS = re.findall(r"```yaml\n(- .*?)```", (TOP / "docs/guide/modules.md").read_text(encoding="utf-8"), re.DOTALL)
-INLINE, FROM_FILE, SINGLE = (yaml.safe_load(block)[0] for block in _BLOCKS)
+FROM_FILE, INLINE, SINGLE = (yaml.safe_load(block)[0] for block in _BLOCKS)
 ROLE = {"hosts": "nodes", "roles": [{"role": "metal.nodenet.node", "vars": {
     "node_cluster": "cluster.json", "node_name": "node1", "node_calico_nat": True,
     "kube_nat_detect_local": {"mode": "node_cidr"}, "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"],
