@@ -49,3 +49,19 @@ add_node 2
 add_service kube-system kube-dns 53
 add_service default web 80
 add_service default old 81
+# The README's task names a pod, and has the default state directory, so each node gets its own /var/lib.
+prepare_readme() {
+  cat >~/cluster/smtp <<END
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "mail", "name": "smtp-0"},
+ "spec": {"nodeName": "node1"}, "status": {"phase": "Running", "podIP": "10.244.1.30"}}
+END
+  for name in node1 node2; do
+    mkdir "/run/disk-$name"
+    cat >~/"python-$name" <<END
+#!/bin/sh
+exec unshare --mount sh -ec 'mount --bind /run/disk-$name /var/lib; exec "\$0" "\$@"' $(command -v python) "\$@"
+END
+    chmod +x ~/"python-$name"
+  done
+  sed -i "s|{{ ansible_playbook_python }}|$HOME/python-{{ inventory_hostname }}|" ~/simulated.yml
+}

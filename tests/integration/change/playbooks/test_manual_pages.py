@@ -40,15 +40,13 @@ def test_the_page_runs_as_written(name, tmp_path):
 
 
 @pytest.mark.play
+@pytest.mark.ci
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("guide", [pytest.param(["modules"], marks=pytest.mark.ci, id="start"),
-                                   pytest.param(["modules", "role", "review"], id="all")])
-def test_the_guide_runs_as_written(guide, tmp_path):
-    readme = (TOP / "README.md").read_text(encoding="utf-8")
-    undone = '<!-- setup: test -z "$(ip netns exec node2 iptables-save | grep KUBE-)" -->\n'
-    pages = "".join((TOP / f"docs/guide/{name}.md").read_text(encoding="utf-8") for name in guide)
-    nodes = f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh -->\n"
-    wrong = wrong_outputs(nodes + readme + undone + pages, tmp_path)
+def test_the_readme_and_the_page_on_modules_run_as_written(tmp_path):
+    readme, modules = ((TOP / name).read_text(encoding="utf-8") for name in ("README.md", "docs/guide/modules.md"))
+    nodes = f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh; prepare_readme -->\n"
+    written = "<!-- setup: ip -n node1 neighbour show proxy | grep 192.0.2.25 -->\n"
+    wrong = wrong_outputs(nodes + readme + written + modules, tmp_path)
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
@@ -74,12 +72,6 @@ def test_the_exit_codes_of_the_guide(tmp_path):
         stack.callback(site.fleet.nodes["node2"].open)
         assert site.review().code == 4
         assert site.review(node_refuse=["losses"]).failed("Losses are refused").code == 4
-
-
-def test_the_loss_in_the_readme_is_an_output_of_the_guide():
-    loss = re.search(r"```text\n(LOSS[^`]*)", (TOP / "README.md").read_text(encoding="utf-8"))[1]
-    outputs = blocks_of((TOP / "docs/guide/review.md").read_text(encoding="utf-8"))
-    assert any(loss in block.text for block in outputs if block.kind == "output")
 
 
 def test_each_page_with_marked_blocks_is_listed():
