@@ -35,9 +35,8 @@ nav:
   - Contents: README.md
   - Guide:
       - Install and begin: overview.md
-      - Keep kube-proxy: guide/keep-kube-proxy.md
+      - First write: guide/first-write.md
       - Modules: guide/modules.md
-      - The role: guide/role.md
       - Review a change: guide/review.md
       - Recipes: guide/recipes.md
       - Molecule: molecule.md

@@ -11,6 +11,7 @@ import pytest
 import yaml
 from lab import readme
 from lab.controller import HOME
+from lab.pages import section_of
 from support.harness.playbooks import PlaybookRun
 
 pytestmark = pytest.mark.spoils_lab
@@ -53,11 +54,11 @@ def test_the_installation_and_the_export_of_the_readme(lab):
 
 
 def test_the_other_ways_to_install(lab):
-    text = (readme.TOP / "docs/controller.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
+    text = section_of("guide/first-write.md", "Install")
     lab.exec("ctl", "sh", "-ec", f"git init -q --bare -b main repository; git -C repository fetch -q --update-shallow "
                                  f"--depth=1 {readme.TOP} HEAD:main")
     text = text.replace("URL", f"file://{HOME}/repository")
-    lab.ctl.write("requirements.yml", re.search(r"```yaml\n([^`]*)", text)[1])
+    lab.ctl.write("requirements.yml", re.search(r"`(collections: [^`]*)`", text)[1])
     commands = re.findall(r"`(ansible-galaxy collection install [^`]*)`", text)
     assert len(commands) == 3
     for number, command in enumerate(commands):

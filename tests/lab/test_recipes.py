@@ -30,17 +30,17 @@ def files_on(site, name):
 
 @pytest.fixture
 def calico_site(site):
-    site.add_calico()
+    follow_blocks(site, recipe("Add Calico's rules"))
     site.set_up()
     return site
 
 
-def test_review_and_write_are_the_commands_of_the_readme():
+def test_review_and_write_are_the_commands_of_the_first_write():
     [commands] = recipe("")
     assert commands.text.splitlines() == [REVIEW, WRITE]
 
 
-def test_the_readme_writes_and_undoes(site):
+def test_the_inventory_without_kube_proxy_writes_and_undoes(site):
     site.review_and_write()
     site.assert_services_work()
     assert "2 nodes: 2 rolled back" in site.type(UNDO).ok().stdout
@@ -133,7 +133,7 @@ def test_block_a_range(calico_site):
     site.assert_services_work()
 
 
-def test_give_a_namespace_its_own_source_address(site):
+def test_give_a_namespace_its_own_source_address_and_exempt_a_network(site):
     partner, office = "198.51.100.200", "198.51.100.70"
     site.add_calico()
     site.set_up()
@@ -144,7 +144,8 @@ def test_give_a_namespace_its_own_source_address(site):
         site.add("client", f"route 10.244.{number}.0/24 via {node_address(number)}")
         site.cleanup.callback(site.network[f"node{number}"].status, "ip", "address", "delete",
                               f"192.0.2.2{number}/24", "dev", "eth0")
-    follow_blocks(site, recipe("Give a namespace its own source address"))
+    follow_blocks(site, [*recipe("Give a namespace its own source address"),
+                         *recipe("Exempt a network from masquerading")])
     site.review_and_write()
     assert [site.reply("pod1", server).client for server in (partner, office, OUTSIDE)] == [
         "192.0.2.21", "10.244.1.20", node_address(1)]

@@ -79,7 +79,7 @@ def test_the_pages_exist_that_messages_and_ansible_doc_name() -> None:
 @pytest.mark.parametrize("answer", [
     "troubleshooting.md#the-write-was-rolled-back", "guide/recipes.md#give-a-group-its-own-nat-address",
     "runbook.md#batches", "guide/recipes.md#remove-all-rules", "troubleshooting.md#a-service-is-unreachable",
-    "guide/keep-kube-proxy.md#a-floating-ip-as-a-single-task", "troubleshooting.md#the-job-was-cancelled",
+    "guide/first-write.md#review-and-write", "troubleshooting.md#the-job-was-cancelled",
     "guide/recipes.md#add-a-node"])
 def test_the_readme_links_to_the_page_for_each_frequent_question(answer: str) -> None:
     file, _hash, anchor = answer.partition("#")
