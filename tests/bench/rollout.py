@@ -27,7 +27,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from bench.clusters import cluster
 from bench.window_review import PYTHON, run
 from support.harness.first_steps import FILES
-from support.harness.fleet import TOP, Fleet
+from support.harness.fleet import Fleet
 from support.harness.node import enter_namespace, node
 from support.networks.tried_site import routed_pod
 from support.packets.servers import CountingServers

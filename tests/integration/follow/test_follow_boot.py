@@ -14,8 +14,8 @@ import pytest
 import yaml
 from support.fakes.cluster_api import TOKEN, cluster_api
 from support.harness.ansible_cli import run_ansible
-from support.harness.fleet import TOP
 from support.harness.first_steps import CALICO, PLAIN_FILES
+from support.harness.fleet import TOP
 from support.harness.node import node
 from support.harness.playbooks import PlaybookRun, changed, run_playbook
 from support.harness.systemd_machine import SITE, systemd_machine
