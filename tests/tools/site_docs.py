@@ -69,8 +69,8 @@ MOVED = {
     **{f"review.md#{name}": f"guide/recipes.md#{name}"
        for name in ("move-a-floating-ip", "add-a-pool", "block-a-range")},
     **{f"review.md#{name}": f"variables.md#{name}" for name in (
-        "which-variable-wins", "empty-null-and-undefined", "entries-from-several-groups", "misspelled-variables",
-        "one-inventory-for-siteyml-and-the-playbooks")},
+        "which-variable-wins", "empty-null-and-undefined", "entries-from-several-groups", "misspelled-variables")},
+    "review.md#one-inventory-for-siteyml-and-the-playbooks": "variables.md",
     "reports.md": "ci.md#report-formats",
     "tracing.md": "audit.md#trace-a-packet-on-one-node",
     "tutorial.md": "overview.md#install-run-and-test",
