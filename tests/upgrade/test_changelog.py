@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""CHANGELOG.md and the version in galaxy.yml agree with changelogs/changelog.yaml."""
+"""CHANGELOG.md and the version in galaxy.yml agree with changelogs/changelog.yaml, which stays short."""
 
 from __future__ import annotations
 
@@ -11,15 +11,41 @@ import sys
 
 import pytest
 import yaml
-from packaging.version import Version
 from support.harness.fleet import TOP
+from tools.changelog import STEPS, merged
 
 ADVICE = "run changelogs/update.sh"
 
 
-def test_the_version_of_the_collection_is_the_newest_in_the_changelog():
-    releases = yaml.safe_load((TOP / "changelogs/changelog.yaml").read_text())["releases"]
-    assert yaml.safe_load((TOP / "galaxy.yml").read_text())["version"] == max(releases, key=Version), ADVICE
+def _releases():
+    return yaml.safe_load((TOP / "changelogs/changelog.yaml").read_text())["releases"]
+
+
+def test_the_changelog_has_only_the_version_of_the_collection():
+    assert list(_releases()) == [yaml.safe_load((TOP / "galaxy.yml").read_text())["version"]], ADVICE
+    assert merged(_releases()) == _releases(), ADVICE
+
+
+def test_the_changes_of_a_version_are_short():
+    [release] = _releases().values()
+    entries = [entry for name, section in release["changes"].items() if name not in (STEPS, "release_summary")
+               for entry in section]
+    assert len(" ".join(entries).split()) <= 800, "merge entries, and leave the details to the commits"
+
+
+def test_a_new_version_keeps_only_the_upgrade_steps_of_earlier_ones():
+    old = {"changes": {"bugfixes": ["Roles - Old fix."], STEPS: ["All - Step 1. Review.", "Roles - Do A. (since 0.5)",
+                                                                 "Roles - Do B."]}}
+    new = {"changes": {"bugfixes": ["Roles - New fix."], STEPS: ["Roles - Do C."]}, "release_date": "2027-02-01"}
+    assert merged({"0.10.1": new, "0.9.0": old}) == {"0.10.1": {"release_date": "2027-02-01", "changes": {
+        "bugfixes": ["Roles - New fix."],
+        STEPS: ["Roles - Do C. (since 0.10.1)", "All - Step 1. Review.", "Roles - Do A. (since 0.5)",
+                "Roles - Do B. (since 0.9)"]}}}
+
+
+def test_private_plugins_are_no_news():
+    release = {"modules": [{"name": "_step"}, {"name": "egress_nat"}], "plugins": {"filter": [{"name": "_enter"}]}}
+    assert merged({"1.0.0": release})["1.0.0"] == {"changes": {STEPS: []}, "modules": [{"name": "egress_nat"}]}
 
 
 @pytest.mark.slow
