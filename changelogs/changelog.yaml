@@ -190,10 +190,10 @@ releases:
           reboot keep their write. Such a task must cover all stored ``families``.
           To stop storing a module, run ``node_agent`` with ``state: forgotten``.
           (since 0.14)'
-        - 'Modules - Delete the option ``strict`` of ``service_loop_block``, and ``calico_nat_service_loop_block_strict``:
-          a range that blocks pods is refused by default. Delete the option ``details``
-          of ``plan_report``: its page and ``plan.json`` name the chains and sets.
-          (since 0.14)'
+        - 'Modules - Delete ``calico_nat_service_loop_block_strict``, and the option
+          ``strict`` of ``service_loop_block``, because a range that blocks pods is
+          refused by default. Delete the option ``details`` of ``plan_report``: its
+          page and ``plan.json`` name the chains and sets. (since 0.14)'
         - 'Modules - In a cluster with only IPv4, the Calico modules write IPv6 chains
           only with ``families: [ipv4, ipv6]``. Remove old ones with ``state: absent``
           and ``families: [ipv6]``. (since 0.5)'
@@ -322,6 +322,8 @@ releases:
           Services have changed since kube-proxy ended.
         - Roles (persistence) - Healing, the restore at boot and the follower keep
           Calico's jumps where the last run has put them.
+        - Roles (review) - A floating IP whose address keepalived has moved along
+          with its pod is accepted, although sshd listens on all addresses.
         - Roles (review) - Beside a CNI that masquerades, the first review of a NAT
           address traces the rules in the order in which they are written.
       major_changes:
@@ -335,7 +337,8 @@ releases:
           or the pods'' way to DNS or the API server, is rolled back.'
         - Roles - ``node_egress`` gives a network, a pod or a namespace its own source
           address, also beside Felix. Reviews, rollbacks, healing, the follower, audits
-          and Molecule cover it, and the new keys of floating IPs.
+          and Molecule cover it, and the new keys of floating IPs. To remove one is
+          a loss.
       minor_changes:
         - Change windows - A node that has rolled back without the controller keeps
           the reason. The next run, review or audit reports it.
