@@ -74,7 +74,6 @@ nav:
       - Expectations: expectations.md
       - What a rollback undoes: rollback.md
       - Codes: findings.md
-      - The effect of entries: effects.md
       - CNIs and firewalls: other-programs.md
       - Set up the controller: controller.md
       - Limits: limits.md

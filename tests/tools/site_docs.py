@@ -38,6 +38,7 @@ MOVED = {
     "develop/month.md": "develop/tests.md#months",
     "develop/real-programs.md": "develop/tests.md#what-they-install",
     "diagnosis.md": "limits.md#what-an-audit-can-miss",
+    "effects.md": "other-programs.md#beside-a-cni",
     "explain.md": "audit.md#explain-a-connection",
     "exports.md": "input.md",
     "failures.md": "troubleshooting.md#events",
