@@ -43,8 +43,7 @@ nav:
   - Change windows:
       - Change window: runbook.md
       - Troubleshooting: troubleshooting.md
-      - Run in CI: ci.md
-      - Run in AWX: awx.md
+      - CI and AWX: ci.md
       - The follower: follow.md
       - Switch to nftables: nftables.md
   - Diagnose:
@@ -76,6 +75,7 @@ nav:
       - Codes: findings.md
       - CNIs and firewalls: other-programs.md
       - Set up the controller: controller.md
+      - Reports and exit codes: reports.md
       - Limits: limits.md
       - Versions and upgrades: versions.md
       - Security: security.md

@@ -104,7 +104,7 @@ def test_ansible_builder_finds_all_requirements(tmp_path: Path) -> None:
 
 
 def test_the_documented_environment_has_git_when_it_installs_the_collection(tmp_path: Path) -> None:
-    [definition] = re.findall(r"(?s)```yaml\n(version: 3.*?)```", (_TOP / "docs/awx.md").read_text())
+    [definition] = re.findall(r"(?s)```yaml\n(version: 3.*?)```", (_TOP / "docs/ci.md").read_text())
     (tmp_path / "execution-environment.yml").write_text(definition)
     subprocess.run([Path(sys.executable).parent / "ansible-builder", "create"], cwd=tmp_path, check=True)
     [stage] = [text for text in (tmp_path / "context/Containerfile").read_text().split("\nFROM ")

@@ -23,8 +23,8 @@ _CALICO_ACTIONS = {
                    "Calico 3.32 or later, otherwise to Enabled. With kubespray, set calico_nftable_mode",
 }
 CALICO_MODE = Code(
-    "calico_mode", WARNING, "Calico must switch to nftables too. The [setting](#calico) depends on how it was "
-    "installed", _CALICO_ACTIONS[""])
+    "calico_mode", WARNING, "Calico must switch to nftables too. The [setting](nftables.md#calico) depends on how "
+    "it was installed", _CALICO_ACTIONS[""])
 
 
 def calico_mode(mode: str | None, decided_by: str = "") -> Iterator[Finding]:

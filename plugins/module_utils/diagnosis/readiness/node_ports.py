@@ -31,8 +31,9 @@ NODE_PORT_ADDRESS = Code(
     "clients use other addresses, otherwise to [primary]")
 LOCALHOST_NODE_PORT = Code(
     "localhost_node_port", WARNING, "from iptables mode: node ports stop answering on `127.0.0.1`, unless "
-    "[kube-proxy listens there](#node-ports-on-localhost)", "Let clients on the node use its primary "
-    "address or the cluster IP. Then set iptables.localhostNodePorts: false in the configuration of kube-proxy")
+    "[kube-proxy listens there](nftables.md#node-ports-on-localhost)",
+    "Let clients on the node use its primary address or the cluster IP. Then set iptables.localhostNodePorts: false in "
+    "the configuration of kube-proxy")
 _LISTEN = ("Add localhost to nodePortAddresses in the configuration of kube-proxy, as in [primary, localhost]. Or let "
            "clients on the node use its primary address or the cluster IP")
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The statistics with which a review or a write ends, for the next job of a workflow. docs/awx.md describes them."""
+"""The statistics with which a review or a write ends, for the next job of a workflow. See docs/reports.md."""
 
 from __future__ import annotations
 

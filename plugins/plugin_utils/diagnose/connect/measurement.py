@@ -41,7 +41,7 @@ class Result(TextEnum):
 
 
 class Measurement(NamedTuple):
-    """docs/ci.md describes the fields."""
+    """verify.json has the fields: see docs/reports.md."""
 
     #: The name of the other Node; empty for the DNS.
     peer: str
@@ -68,7 +68,7 @@ def measurements_in(summary: Summary) -> list[tuple[str, Measurement]]:
 
 
 class PlacedLoss(NamedTuple):
-    """A failed connection that was followed. docs/ci.md describes the fields."""
+    """A failed connection that was followed. verify.json has the fields: see docs/reports.md."""
 
     #: The name of the other Node; empty for a cluster IP.
     peer: str

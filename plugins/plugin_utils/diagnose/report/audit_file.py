@@ -35,7 +35,7 @@ class _Report(NamedTuple):
 
 
 def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
-    """Return the content of verify.json. docs/ci.md describes it."""
+    """Return the content of verify.json. docs/reports.md describes it."""
     # A merge ignores and repeats single findings, so it needs them as they were before they were joined.
     symptoms = hosts_by_finding({host: [finding for finding in verdict.findings if finding.culprit]
                                  for host, verdict in audit.hosts.items()})

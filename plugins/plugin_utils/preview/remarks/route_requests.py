@@ -4,6 +4,10 @@
 """Finds the host names and paths that have a working backend only before a change.
 
 The objects that hold the rules do not count: a route can take the requests of an Ingress with another name.
+The most specific rule gets a request: first by host name, then by path, and a default backend last. A backend works if
+its weight is not 0, its Service has the port and endpoints, a listener accepts the route, and a ReferenceGrant allows a
+reference to another namespace. The effect is unknown, and no loss, if another rule may take the requests, or if an
+object that is not evaluated may provide the Service, the host name or the grant.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The workflow of docs/awx.md. ansible-runner runs each job as for AWX, and passes on only its artifacts."""
+"""The workflow of docs/ci.md. ansible-runner runs each job as for AWX, and passes on only its artifacts."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.timeout(900)
-PAGE = (Path(__file__).resolve().parents[4] / "docs/awx.md").read_text()
+PAGE = (Path(__file__).resolve().parents[4] / "docs/ci.md").read_text()
 BLOCKS = dict(re.findall(r"```yaml\n# (\S+)\n(.*?)```", PAGE, re.DOTALL))
 WRONG_ADVICE = r"\.html|(result|review|plan)\.(md|json)|ansible-playbook| -e |not a variable"
 FAILING = {"name": "health", "command": ["false"], "retries": 0}
