@@ -110,7 +110,7 @@ def followers() -> dict[str, str]:
 @pytest.fixture(scope="module")
 def cni(lab: Lab) -> Iterator[LabCni]:
     with ExitStack() as cleanup:
-        # The server of the page's second expectation.
+        # The server of the page's expectation.
         cleanup.enter_context(run_server(lab.network["client"], "outside", SERVER_PORT))
         yield LabCni(lab, {1: "bridge", 2: "flannel", 3: "flannel"}, cleanup)
 
@@ -131,7 +131,7 @@ def test_review_and_write(lab: Lab, cni: LabCni) -> None:
     _wait_for_smtp(lab, 1)
     _assert_masquerading(cni)
     assert _nodes_with_rule(lab, "cali-cidr-block -d 10.96.0.0/12") == list(lab.nodes)
-    assert "2 expectations: 2 work" in written.flat and "metal.nodenet.rollback" in written.flat
+    assert "1 expectation: 1 works" in written.flat and "metal.nodenet.rollback" in written.flat
 
 
 def test_the_nightly_run_after_pods_have_moved_and_kube_proxy_has_restarted(lab: Lab) -> None:
