@@ -74,10 +74,9 @@ nav:
       - What a rollback undoes: rollback.md
       - Codes: findings.md
       - CNIs and firewalls: other-programs.md
-      - Set up the controller: controller.md
       - Reports and exit codes: reports.md
       - Limits: limits.md
-      - Versions and upgrades: versions.md
+      - Support and upgrades: versions.md
       - Security: security.md
       - Performance: performance.md
       - Changelog: CHANGELOG.md

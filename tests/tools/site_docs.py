@@ -25,7 +25,7 @@ OUTSIDE = {"CONTRIBUTING.md": "CONTRIBUTING.md", "CHANGELOG.md": "CHANGELOG.md",
               for path in sorted(TOP.glob("roles/*/README.md"))}}
 #: The present place of each former page of the site, and of each of its sections that is now on another page.
 MOVED = {
-    "ansible.md": "controller.md#settings-of-ansible",
+    "ansible.md": "versions.md#settings-of-ansible",
     "api.md": "input.md#reach-the-api-server",
     "awx.md": "ci.md#a-change-window-in-awx",
     "awx.md#the-statistics": "reports.md#statistics",
@@ -34,6 +34,10 @@ MOVED = {
     "comparison.md": "audit.md#the-result",
     "compatibility.md": "versions.md#supported-versions",
     "connections.md": "audit.md#real-connections",
+    "controller.md": "versions.md#nodes-and-controller",
+    "controller.md#other-ways-to-install": "guide/first-write.md#install",
+    "controller.md#reach-the-api-server": "input.md#reach-the-api-server",
+    "controller.md#calicos-api-groups": "input.md#calicos-api-groups",
     "design-notes.md": "develop/design-notes.md",
     "detection.md": "input.md#detection",
     "develop/lives.md": "develop/tests.md#lives-of-a-fleet",
