@@ -50,7 +50,8 @@ def test_the_inventory_without_kube_proxy_writes_and_undoes(site):
 def test_the_runbook(site):
     site.set_up()
     site.set_endpoints("web1", "10.244.2.10")
-    _reviewed, written = follow_blocks(site, blocks_of(section_of("runbook.md")))
+    _reviewed, written = follow_blocks(site, blocks_of(section_of("runbook.md", "Review")
+                                                       + section_of("runbook.md", "Write")))
     assert "2 nodes: 2 changed" in written.stdout and "2 nodes: 2 ok" in written.stdout
     assert site.reply("pod1", "10.96.0.81", 80).server == "server2"
     follow_blocks(site, blocks_of(section_of("runbook.md", "Roll back or remove")))

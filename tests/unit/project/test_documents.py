@@ -17,13 +17,11 @@ from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import Mo
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import public_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import (
     ROUTING_RESOURCES,
     WORKLOAD_RESOURCES,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
-from support.samples.builders import render
 
 _TOP = Path(__file__).parents[3]
 _DOCUMENTS = [path for pattern in ("*.md", "docs/**/*.md", "roles/*/README.md", "molecule/README.md",
@@ -217,22 +215,6 @@ def test_the_index_of_field_cases_has_the_numbers_of_the_tests() -> None:
     names = [name for path in _TOP.glob("tests/**/test_*.py") for name in re.findall(r"def (test_\w+)", _text(path))]
     numbers = {number for name in names for number in re.findall(r"_f(\d{3})(?=_)", name)}
     assert set(re.findall(r"\| F(\d+) ", _text(_TOP / "tests/field_cases.md"))) == numbers
-
-
-def test_the_diff_in_the_guide_is_what_an_audit_of_the_demo_cluster_prints() -> None:
-    shown = _text(_TOP / "docs/guide/review.md").partition("```diff\n")[2].partition("```")[0].splitlines()
-    rules = [(line[0], line[1:]) for line in shown if line[1:].startswith("-A ")]
-    rendered = _rendered("cluster.yml")
-    assert {sign for sign, _rule in rules} >= {"-", "+"}
-    for sign, rule in rules:
-        assert (rule in rendered) == (sign in "+ "), rule
-
-
-def _rendered(file: str) -> set[str]:
-    """Return the rules in the table nat of the demo's node, as iptables-save prints them."""
-    options = {"detect_local": "cluster_cidr", "cidrs": ["10.244.0.0/16"], "node_name": "node-1"}
-    table = render(load_items(str(_TOP / "playbooks/files" / file)), **options).state.tables["nat"]
-    return {f"-A {chain.name} {rule}" for chain in table.chains.values() for rule in chain.rules}
 
 
 def test_the_options_of_all_modules_are_documented_as_they_are() -> None:

@@ -76,7 +76,8 @@ def test_the_exit_codes_of_the_guide(tmp_path):
 
 def test_each_page_with_marked_blocks_is_listed():
     marked = {path.name for path in (TOP / "docs").glob("*.md") if blocks_of(path.read_text(encoding="utf-8"))}
-    assert marked == {*PAGES, *LAB_PAGES} - {"guide/recipes.md"}
+    # test_change_pages.py runs losses.md.
+    assert marked == {*PAGES, *LAB_PAGES, "losses.md"} - {"guide/recipes.md"}
 
 
 @pytest.mark.parametrize("name", ["guide/recipes.md", "troubleshooting.md"])
