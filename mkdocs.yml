@@ -37,11 +37,10 @@ nav:
       - Install and begin: overview.md
       - First write: guide/first-write.md
       - Modules: guide/modules.md
-      - Review a change: guide/review.md
       - Recipes: guide/recipes.md
       - Molecule: molecule.md
   - Change windows:
-      - Change window: runbook.md
+      - Review, write, undo: runbook.md
       - Troubleshooting: troubleshooting.md
       - CI and AWX: ci.md
       - The follower: follow.md
@@ -69,9 +68,7 @@ nav:
       - Input: input.md
       - Index: variable-index.md
       - Variables: variables.md
-      - Plans and effects: plans.md
-      - Expectations: expectations.md
-      - What a rollback undoes: rollback.md
+      - Losses and expectations: losses.md
       - Codes: findings.md
       - CNIs and firewalls: other-programs.md
       - Reports and exit codes: reports.md
