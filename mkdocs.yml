@@ -33,22 +33,23 @@ not_in_nav: |
   /plugins/
 nav:
   - Contents: README.md
-  - Guide:
+  - Start:
       - Install and begin: overview.md
       - First write: guide/first-write.md
-      - Modules: guide/modules.md
+      - Concepts: concepts.md
+  - Guides:
+      - Modules in your tasks: guide/modules.md
+      - Review, write, undo: runbook.md
       - Recipes: guide/recipes.md
       - Molecule: molecule.md
-  - Change windows:
-      - Review, write, undo: runbook.md
-      - Troubleshooting: troubleshooting.md
       - CI and AWX: ci.md
-      - The follower: follow.md
-      - Switch to nftables: nftables.md
-  - Diagnose:
       - Audit and explain: audit.md
       - Preview manifests: preview.md
+      - Replace kube-proxy: follow.md
+      - Switch to nftables: nftables.md
+      - Troubleshooting: troubleshooting.md
   - Reference:
+      - Index: variable-index.md
       - Modules:
           - kube_nat_chains: modules/kube_nat_chains.md
           - calico_masq: modules/calico_masq.md
@@ -64,17 +65,15 @@ nav:
           - prerequisites: roles/prerequisites/README.md
           - persistence: roles/persistence/README.md
           - follow: roles/follow/README.md
-      - Concepts: concepts.md
-      - Input: input.md
-      - Index: variable-index.md
       - Variables: variables.md
+      - Input: input.md
       - Losses and expectations: losses.md
-      - Codes: findings.md
       - CNIs and firewalls: other-programs.md
       - Reports and exit codes: reports.md
+      - Codes of findings: findings.md
       - Limits: limits.md
-      - Support and upgrades: versions.md
       - Security: security.md
+      - Support and upgrades: versions.md
       - Performance: performance.md
       - Changelog: CHANGELOG.md
   - Develop:
