@@ -152,6 +152,12 @@ def _future_node(options: ModuleOptions) -> CheckModeState | None:
     return None
 
 
+def _package_warnings(node: CheckModeState, result: RunResult) -> list[str]:
+    # The companion of a run is in nftables.
+    names = {result.plans[0].name, *(plan.name for plan in result.plans[1:] if plan)}
+    return [warning for name in sorted(names) for warning in node.package_warnings(name)]
+
+
 def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
          warnings: list[str], may_write: bool = True,
          open_results: dict[str, OpenResult] | None = None) -> dict[str, Any]:
@@ -167,9 +173,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
         session = run_entry_session if "exclusive" in options.table() else run_session
         result = session(definition, options, context)
         if future_node and result.plans:
-            # The companion of a run is in nftables.
-            for name in {result.plans[0].name, *(plan.name for plan in result.plans[1:] if plan)}:
-                context.warnings += future_node.package_warnings(name)
+            context.warnings += _package_warnings(future_node, result)
         if result.summary and not options.saves:
             context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
         if open_results is None:
