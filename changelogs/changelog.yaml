@@ -75,8 +75,9 @@ releases:
           you write, and read the summary and the warnings. The review stops at each
           value that is no longer valid, and names it.
         - Change windows - A plain ``rollback`` undoes only the last command of its
-          ``nodenet_dir``, and nothing if that has changed nothing. For an earlier
-          run, set ``nodenet_rollback_run`` to the id that it prints, or to ``last_per_node``.
+          ``nodenet_dir``, and nothing if that has changed nothing, or if another
+          controller or your own ``commit_guard`` task has made a later run. Then
+          set ``nodenet_rollback_run`` to the id that it prints, or to ``last_per_node``.
           (since 0.14)
         - Change windows - If a job keeps ``last-run.json``, ``failed-attempts.json``
           or ``rolled-back.json`` for a later one, keep ``log.json``, which replaces
@@ -305,8 +306,8 @@ releases:
           (since 0.13)'
         - Roles - ``nodenet_probes``, ``nodenet_probe_tasks``, ``nodenet_strict``,
           ``nodenet_serial``, ``nodenet_plan``, and ``changes`` in ``nodenet_fail_on``
-          also apply to the roles. If they are meant only for ``plan`` or ``apply``,
-          pass them with ``-e``. (since 0.14)
+          also apply to the roles, so a strict role needs a plan. If they are meant
+          only for ``plan`` or ``apply``, pass them with ``-e``. (since 0.14)
       bugfixes:
         - Change windows - A batch is confirmed only by connections that were opened
           after its last write, from pods that the write affects.
