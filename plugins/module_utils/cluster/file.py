@@ -16,6 +16,7 @@ from typing import Any
 from ..files.content import NO_MEMORY, InputError, read_bytes, to_utf8
 from ..files.terminal import skipped_note
 from ..messages import one_line, short_repr, without_keys
+from ..netfilter.kernel import shared_reads
 from ..stored.format import StateError
 from ..stored.formats import CLUSTER_SNAPSHOT
 from .fields import typed_items
@@ -41,7 +42,9 @@ def parse_items(path: str, data: bytes, trusted: bool = False, warnings: list[st
 
     Raises :class:`ClusterFileError` with the path.
     """
-    return list_items(path, parse_json(path, decompress(path, data, None if trusted else warnings), trusted))
+    if trusted:
+        return list(shared_reads.parsed(data, lambda: list_items(path, parse_json(path, decompress(path, data), True))))
+    return list_items(path, parse_json(path, decompress(path, data, warnings)))
 
 
 def read_file(path: str) -> bytes:

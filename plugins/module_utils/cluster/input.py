@@ -37,7 +37,6 @@ _USERS = (APPLIED, PENDING, PREVIOUS, GUARD)
 _STALE_SECONDS = 3600
 
 _sha256 = re.compile(r"[0-9a-f]{64}").fullmatch
-_hashes = re.compile(rb"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])").findall
 
 
 def with_one_file(params: dict[str, Any]) -> dict[str, Any]:
@@ -162,9 +161,8 @@ def _keep_copy(state: StateDir, path: str, sha256: str, data: bytes, warnings: l
 def remove_old_copies(state: StateDir, sha256: str) -> None:
     """Remove copies of cluster files, except this one, the newest ones and those that are in use.
 
-    Raises ``OSError``, before it removes anything, if it cannot read which copies are in use.
+    Raises ``OSError``, before it removes a copy, if it cannot read which copies are in use.
     """
-    used = {sha256}.union(*map(_hashes_in, _files_with_hashes(state)))
     copies = []
     for entry in os.scandir(state.file(CACHE)):
         age = time.time() - entry.stat().st_mtime
@@ -172,9 +170,11 @@ def remove_old_copies(state: StateDir, sha256: str) -> None:
             copies.append((age, entry.name[:-len(CACHE_SUFFIX)]))
         elif entry.name.startswith(".") and age > _STALE_SECONDS:
             _remove(entry.path)
-    for _age, copy in sorted(copies)[_KEPT_COPIES:]:
-        if copy not in used:
-            _remove(state.file(CACHE, copy + CACHE_SUFFIX))
+    unused = {copy for _age, copy in sorted(copies)[_KEPT_COPIES:]} - {sha256}
+    for path in _files_with_hashes(state):
+        unused -= _named_in(path, unused)
+    for copy in unused:
+        _remove(state.file(CACHE, copy + CACHE_SUFFIX))
 
 
 def _files_with_hashes(state: StateDir) -> Iterator[str]:
@@ -189,13 +189,14 @@ def _raise_unless_missing(error: OSError) -> None:
         raise error
 
 
-def _hashes_in(path: str) -> set[str]:
-    """Return everything in a file that looks like a SHA-256. Keeping a copy too many does no harm."""
+def _named_in(path: str, hashes: set[str]) -> set[str]:
+    """Return the hashes that are anywhere in a file. Keeping a copy too many does no harm."""
     try:
         with open(path, "rb") as file:
-            return {value.decode() for value in _hashes(file.read())}
+            content = file.read()
     except FileNotFoundError:  # another run has replaced it
         return set()
+    return {value for value in hashes if value.encode() in content}
 
 
 def _remove(path: str) -> None:

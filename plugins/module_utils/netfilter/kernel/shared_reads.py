@@ -1,9 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Lets the modules of one execution share the output of a command, as long as it would print the same again.
+"""Lets the modules of one execution share what they read, as long as another read would give the same.
 
-Each module reads the node by itself. On a large node, ``iptables-save`` takes seconds, and so does parsing its output.
+Each module reads the node and the cluster file by itself. On a large node, ``iptables-save`` takes seconds, and so does
+parsing its output or that file.
 """
 
 from __future__ import annotations
@@ -20,6 +21,10 @@ _Output = TypeVar("_Output")
 
 #: The last output by subject and path of a command, with the conditions of its run. None unless sharing is enabled.
 _outputs: dict[tuple[str, str], tuple[object, Any] | None] | None = None
+#: The parsed files by their content, in the order of their last use.
+_parsed: dict[bytes, Any] = {}
+#: A review compares the input of two runs.
+_MOST_PARSED = 2
 
 
 @contextmanager
@@ -31,6 +36,18 @@ def enabled() -> Iterator[None]:
         yield
     finally:
         _outputs = None
+        _parsed.clear()
+
+
+def parsed(content: bytes, parse: Callable[[], _Output]) -> _Output:
+    """Return what a file has. Nobody may change the result."""
+    if _outputs is None:
+        return parse()
+    if content not in _parsed and len(_parsed) == _MOST_PARSED:
+        del _parsed[next(iter(_parsed))]
+    result: _Output = _parsed.pop(content) if content in _parsed else parse()
+    _parsed[content] = result
+    return result
 
 
 def version(path: str, read: Callable[[str], _Output]) -> _Output:

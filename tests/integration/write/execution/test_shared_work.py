@@ -5,13 +5,17 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections import Counter
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster import file
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import shared_reads
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import find_tools
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
+from support.harness.fleet import cluster
 from support.harness.node import node
 
 POOL = {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
@@ -61,8 +65,8 @@ def test_the_review_of_one_module_compares_its_traffic_once(nft_agent, monkeypat
     compare_traffic = rows.compare_traffic
 
     def counted(*arguments):
-        with open(tmp_path / "comparisons", "a", encoding="utf-8") as file:
-            file.write("x")
+        with open(tmp_path / "comparisons", "a", encoding="utf-8") as log:
+            log.write("x")
         return compare_traffic(*arguments)
 
     run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/16"]}}, writes=True)
@@ -70,3 +74,29 @@ def test_the_review_of_one_module_compares_its_traffic_once(nft_agent, monkeypat
     result = run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/12"]}}, True, outlook=OUTLOOK)
     assert result["outlook"]["nodenet_causes"]["rows"]
     assert (tmp_path / "comparisons").read_text() == "x"
+
+
+def test_a_look_parses_the_cluster_file_once(nft_agent, monkeypatch, tmp_path):
+    parse_json = file.parse_json
+
+    def counted(*arguments):
+        with open(tmp_path / "parses", "a", encoding="utf-8") as log:
+            log.write("x")
+        return parse_json(*arguments)
+
+    content = json.dumps(cluster(["10.244.1.5"])).encode()
+    (tmp_path / "cluster.json").write_bytes(content)
+    sent = {"cluster": str(tmp_path / "cluster.json"), "node_name": "node1",
+            "cluster_sha256": hashlib.sha256(content).hexdigest()}
+    monkeypatch.setattr(file, "parse_json", counted)
+    result = run_steps(nft_agent, {"kube_nat_chains": sent, "calico_masq": sent}, True, outlook=OUTLOOK)
+    assert result["outlook"]["traffic"]
+    assert (tmp_path / "parses").read_text() == "x"
+
+
+def test_only_the_two_files_that_were_used_last_stay_parsed():
+    calls = []
+    with shared_reads.enabled():
+        for content in b"a b a c a b".split():
+            assert shared_reads.parsed(content, lambda content=content: calls.append(content) or content) == content
+    assert calls == b"a b c b".split()
