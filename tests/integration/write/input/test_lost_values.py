@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE_SUFFIX
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.request import RoleRequest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.steps import selected_modules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import compress, reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.tags import PARTS
@@ -113,7 +114,7 @@ class Role:
             own["node_cluster"], blanks = self.snapshot(own.pop(OBJECTS))
         values = {**self.base, **own}
         variables = Variables(values, Templar(None, variables=values))
-        modules = selected_modules(variables, PARTS)
+        modules = selected_modules(variables, PARTS, RoleRequest())
         check_node_values(variables, modules)
         return {module: role_options(module, {}, variables, blanks) for module in modules}
 
