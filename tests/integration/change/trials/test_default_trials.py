@@ -126,7 +126,8 @@ def test_services_that_the_cluster_has_scaled_down_hold_back_no_other(site):
     by_default(site, [{"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}], node_refuse=[])
     run = site.run("role").ok()
     assert sum(written_batches(run), []) == ["node1", "node2", "node3"]
-    assert "the cluster has no ready endpoint for it" in run.flat
+    assert "1 expectation: 1 not tried" in run.flat
+    assert "the cluster has no ready endpoint for it" in (site.fleet.folder / "reports/result.md").read_text()
 
 
 @pytest.mark.play
