@@ -108,7 +108,7 @@ def test_old_files_are_removed_unless_a_saved_configuration_uses_them(nft_node: 
         if last == 1:
             documents = state_dir(tmp_path, "node-1") / "applied"
             documents.mkdir()
-            (documents / "kube_nat_chains.json").write_text(json.dumps({"input": names[0].partition(".")[0]}))
+            (documents / "calico_masq.json").write_text(json.dumps({"input": names[0].partition(".")[0]}))
     assert [path.name for path in copies(tmp_path)] == [names[0], names[3], names[4]]
 
 
