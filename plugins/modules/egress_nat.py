@@ -80,6 +80,7 @@ EXAMPLES = r"""
         to: [198.51.100.128/25]
         address: keep
     cluster: files/cluster.json
+    node_name: "{{ inventory_hostname }}"
 
 - name: Give a network of pods an address for all that is outside the cluster
   metal.nodenet.egress_nat:

@@ -155,6 +155,7 @@ EXAMPLES = r"""
         outgoing: true
         ports: [25, 587]
     cluster: files/cluster.json
+    node_name: "{{ inventory_hostname }}"
 
 - name: Read the floating IPs from the annotations of pods
   metal.nodenet.floating_ip:

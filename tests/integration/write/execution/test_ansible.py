@@ -16,6 +16,7 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_host_ips,
     calico_masq,
+    egress_nat,
     floating_ip,
     kube_nat_chains,
     service_loop_block,
@@ -24,7 +25,7 @@ from support.drivers.calico import remove_link_local_addresses
 from support.harness import playbooks
 from support.harness.node import Node
 from support.harness.playbooks import PlaybookRun, failure, run_plays
-from support.samples.builders import endpoint_slice, service
+from support.samples.builders import endpoint_slice, running_pod, service
 from support.samples.exports import CLUSTER, OBJECTS
 
 MODULE = "metal.nodenet.kube_nat_chains"
@@ -89,19 +90,24 @@ FILES: dict[str, dict[str, Any]] = {
 FILES["felixconfigurations.json"] = {"kind": "List", "items": [
     {"apiVersion": "projectcalico.org/v3", "kind": "FelixConfiguration", "metadata": {"name": "default"},
      "spec": {"floatingIPs": "Enabled"}}]}
-FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.values() for item in one["items"])]}
+FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.values() for item in one["items"]),
+                                              running_pod("mail/smtp-0", "node-1", "10.244.1.6"),
+                                              running_pod("billing/api-0", "node-2", "10.244.2.6")]}
 
 
 @pytest.mark.play
 @pytest.mark.parametrize(("page", "changes", "shown"), [
-    pytest.param(kube_nat_chains, 5, "default/web:http (tcp)", id="kube_nat_chains"),
+    pytest.param(kube_nat_chains, 4, "default/web:http (tcp)", id="kube_nat_chains"),
     pytest.param(calico_masq, 5, "add cali40masq-ipam-pools 10.244.0.0/16", id="calico_masq"),
-    pytest.param(floating_ip, 4, "--to-destination 10.244.1.5", id="floating_ip"),
+    pytest.param(floating_ip, 6, "dnat to 10.244.1.6", id="floating_ip"),
+    pytest.param(egress_nat, 3, "snat to 192.0.2.51", id="egress_nat"),
     pytest.param(service_loop_block, 3, "-A cali-cidr-block -d 10.96.0.0/12", id="service_loop_block"),
     pytest.param(calico_host_ips, 3, "add cali40this-host 192.0.2.11", id="calico_host_ips"),
 ])
 def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: ModuleType, changes: int,
                                       shown: str) -> None:
+    if page is egress_nat:
+        nft_node.exec("ip", "-batch", "-", text="addr add 192.0.2.50/24 dev eth0\naddr add 192.0.2.51/24 dev eth0")
     remove_link_local_addresses(nft_node)
     (tmp_path / "files").mkdir()
     for name, content in FILES.items():
@@ -111,13 +117,14 @@ def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: Modu
         if "failed_when" in example:
             # An audit needs rules of that version on the node.
             tasks.append({key: example[key] for key in example if key.startswith("metal.nodenet.")})
-        tasks.append(example)
+        tasks.append({**example, "vars": {"egress_address": "192.0.2.51"}})
     done = play(nft_node, tmp_path, tasks)
     assert changed(done) == changes, done.stdout
     assert shown in done.stdout
     remaining = "".join(nft_node.saves().values())
     assert "KUBE-" not in remaining
     assert "cali-" not in remaining
+    assert "nodenet" not in nft_node.exec("nft", "list", "tables")
 
 
 BROKEN = {
