@@ -74,7 +74,7 @@ def make_nodes(names: Sequence[str], backend: str = "nft") -> dict[str, Node]:
     return {name: Node(backend) for name in names}
 
 
-def cluster(endpoints: Sequence[str], services: int = 1, nodes: Sequence[str] = ("node1", "node2")) -> dict[str, Any]:
+def cluster(endpoints: Sequence[Any], services: int = 1, nodes: Sequence[str] = ("node1", "node2")) -> dict[str, Any]:
     """Return a List with nodes, an IP pool, and services ``web0``, ``web1``, ... that all have these endpoints."""
     items: list[dict[str, Any]] = [
         {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {"podCIDRs": [f"10.244.{at}.0/24"]}}

@@ -12,6 +12,7 @@ from support.harness.fleet import Fleet, cluster
 from support.harness.node import LOCK
 from support.networks.calico_pods import CLIENT, NODE, PORT, serving_pods
 from support.packets.traffic import Reply, request, run_server
+from support.samples.builders import endpoint
 
 pytestmark = [pytest.mark.play, pytest.mark.usefixtures("routing")]
 
@@ -26,12 +27,13 @@ def network(nft_node):
 def fleet(nft_node, tmp_path):
     fleet = Fleet(
         tmp_path, {"node1": nft_node}, node_cluster="cluster.json", kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]},
-        node_calico_nat=True, calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}],
+        node_name="node1", node_calico_nat=True,
+        calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}],
         node_refuse=["losses"], persistence_units="never",
         node_expect=[{"from": "pods", "to": "outside", "masqueraded": True}, {"from": "pods", "to": "default/web0"}],
         prerequisites_install=False, prerequisites_br_netfilter=False,
         prerequisites_sysctl_file=f"{tmp_path}/sysctl.conf", prerequisites_modules_file=f"{tmp_path}/modules.conf")
-    fleet.write("cluster.json", cluster(["10.244.2.5"], nodes=["node1"]))
+    fleet.write("cluster.json", cluster([endpoint("10.244.2.5", node="node1")], nodes=["node1"]))
     return fleet
 
 
