@@ -128,6 +128,8 @@ def test_block_a_range(calico_site):
     site.add("client", "address 10.96.9.9/32 dev lo")
     site.add("node1", f"route 10.96.0.0/12 via {OUTSIDE}")
     assert site.reply("pod1", "10.96.9.9").server == "outside"
+    # A range that connections use would be a loss.
+    site.network["node1"].exec("conntrack", "--flush")
     follow_blocks(site, recipe("Block a range"))
     site.review_and_write()
     assert site.probe("pod1", "10.96.9.9", SERVER_PORT) is None

@@ -126,7 +126,7 @@ def test_a_plan_pins_from_each_place_and_a_check_renews_that_of_the_inventory(si
                                       {"import_playbook": "metal.nodenet.apply", "vars": pin}])):
         site.set(**of_inventory)
         site.fleet.write("site.yml", plays)
-        assert site.is_refused("The input has changed since the plan")
+        assert site.is_refused("The input has changed since the plan", nodenet_accept="shop/cart")
         assert (site.folder / PLAN).read_bytes() == reviewed
     site.fleet.write("site.yml", [play()])
     site.set({"node1": pin})

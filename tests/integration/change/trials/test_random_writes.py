@@ -188,7 +188,9 @@ def test_only_a_running_follower_excuses_a_failure_and_only_for_pods_that_have_e
             running.process.wait()
         done.touch()
         if event == "nothing" or (has_ended and not stops):
-            assert ("1 works" if event == "nothing" else "its pods have ended") in play.result().ok().flat
+            play.result().ok()
+            saved = (tmp_path / "reports/result.md").read_text()
+            assert ("1 works" if event == "nothing" else "its pods have ended") in saved
         else:
             play.result().failed("rolled back node1", "worked before the write")
         assert not site.has_guards()

@@ -85,7 +85,8 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     site.run("role", "--check", *ONLY_NODE1).ok()
     assert not site.servers.clients
     run = site.run("role", "--diff", play={"serial": [1, 2]}).ok()
-    assert "2 expectations: 1 works, 1 failing before and after warning: node1 to 198.18.0.11:5432 was ref" in run.flat
+    assert "warning: node1 to 198.18.0.11:5432 was refused" in run.flat
+    assert "1 works, 1 failing before and after" in (site.fleet.folder / "reports/result.md").read_text()
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
     site.servers.clients.clear()
     assert not site.run("role", *ONLY_NODE1).ok().changed() and not site.servers.clients

@@ -116,7 +116,7 @@ def test_the_newest_run_is_not_guessed_if_its_node_is_not_read(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
         window(agent, "first", OLD)
-    fleet.playbook("apply", "--limit", "node1").ok()
+    fleet.playbook("apply", "--limit", "node1", nodenet_accept="default/web").ok()
     before = fleet.saves()
     fleet.playbook("rollback", "--limit", "node2").failed("was on nodes that --limit leaves out")
     lost = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{node2.node.name}' }}}}"

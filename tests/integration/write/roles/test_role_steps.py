@@ -101,7 +101,8 @@ def plays(values):
     shared = {"state_dir": "{{ node_state_dir }}", "node_name": "node1", "remember": True, "cluster": "cluster.json"}
     variables = {"kube_nat_mode": values["mode"], "calico_nat_masq_pools": values["pools"],
                  "calico_nat_dataplane": "iptables", "calico_nat_floating_ip_mappings": values["mappings"],
-                 "calico_nat_service_loop_block_cidrs": values["cidrs"], "calico_nat_host_ips_addresses": ADDRESSES}
+                 "calico_nat_service_loop_block_cidrs": values["cidrs"], "calico_nat_host_ips_addresses": ADDRESSES,
+                 "node_refuse": []}
     return [{"hosts": "role", "gather_facts": False, "roles": ["metal.nodenet.node"], "vars": variables},
             {"hosts": "tasks", "gather_facts": False, "module_defaults": {"group/metal.nodenet.nodenet": shared},
              "tasks": [{f"metal.nodenet.{module}": options} for module, options in tasks.items()]}]

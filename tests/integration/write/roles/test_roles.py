@@ -413,7 +413,8 @@ def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
 @pytest.mark.play
 def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
     off = {"calico_nat_floating_ip": False, "calico_nat_host_ips": False, "calico_nat_masq": False}
-    fleet.role("calico_nat", **off, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"]).ok()
+    fleet.role("calico_nat", **off, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"],
+               nodenet_accept="10.96.0.0/12").ok()
     text = fleet.nodes["node-1"].save("ipv4")
     assert "cali-cidr-block" in text
     assert "cali-nat-outgoing" not in text
