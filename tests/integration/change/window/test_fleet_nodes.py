@@ -74,7 +74,7 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
         host.forward()
     export_with(site, ingress())
     site.set(**CALICO)
-    site.fleet.run("site.yml").ok()
+    site.fleet.run("site.yml", nodenet_accept="198.18.0.0/24").ok()
     site.fleet.nodes["node3"] = stack.enter_context(node())
     site.fleet.nodes["node3"].add_interface("eth0", ["192.0.2.13/24", "2001:db8::13/64"])
     site.fleet.nodes["node3"].forward()
