@@ -89,7 +89,9 @@ def read_snapshot(action: Any, variables: Variables, window: Window | None, fold
         except AnsibleActionFail as error:
             return {"error": str(error.message)}
         if snapshot:
-            show(printable(f"{snapshot['services']} services, sha256 {snapshot['sha256']}: {snapshot['path']}"))
+            line = printable(f"{snapshot['services']} services, sha256 {snapshot['sha256']}: {snapshot['path']}")
+            # With current endpoints, each batch reads the cluster again.
+            once_per_run(C.DEFAULT_LOCAL_TMP, line, (), lambda _path: show(line))
         return dict(snapshot)
 
     has_checks = not given.keys().isdisjoint({_CHECK, "nodenet_select"})
