@@ -224,6 +224,9 @@ def test_apply_says_why_the_guard_of_a_healthy_node_has_expired(fleet):
 @pytest.mark.parametrize(("name", "stop", "outcome"), [("verify", signal.SIGINT, "failure"),
                                                        ("plan", signal.SIGTERM, "passed")])
 def test_an_interrupted_playbook_reports_the_finished_nodes(fleet, name, stop, outcome):
+    if name == "plan":
+        # A node without rules is not finished before the others have told it their options.
+        fleet.playbook("apply", "--limit", "node1").ok()
     clients, output = freeze_ssh(fleet), fleet.folder / "output"
     with output.open("w") as file, subprocess.Popen(
             ["env", "--default-signal=INT", "ansible-playbook", "-i", "inventory.yml", f"metal.nodenet.{name}"],
