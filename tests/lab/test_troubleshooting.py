@@ -120,7 +120,7 @@ def test_a_run_is_refused_for_a_loss_and_for_a_break(site):
 
 def test_a_refused_run_with_serial_lists_the_nodes_that_have_changed(written):
     written.set(**CHANGE)
-    written.set("host_vars/node2/test.yml", node_state="absent")
+    written.set("host_vars/node2/test.yml", node_state="absent", node_refuse=["losses"])
     written.type("echo '  serial: 1' >>site.yml").ok()
     written.type(REVIEW.removesuffix("--check")).failed("changed node1", "refused node2")
     assert has_change(written, "node1")

@@ -96,7 +96,7 @@ def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     fleet.playbook("apply", node_calico_nat=True).ok()
     write_cluster(fleet, [moved if item == endpoint_slice("10.244.1.5") else item
                           for item in objects(proxy_config(), unmasqueraded)])
-    fleet.playbook("plan", node_calico_nat=True).ok()
+    fleet.playbook("plan", node_calico_nat=True, node_refuse=[]).ok()
     planned = diff_lines(fleet), summary(fleet)
     assert not json.loads(report(fleet, "json"))["warnings"]
 
@@ -104,7 +104,8 @@ def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     write_cluster(fleet, objects(proxy_config(), pool(), service("new", clusterIP="10.96.0.12")))
     fleet.nodes["node1"].iptables("-t", "nat", "-F", "KUBE-SERVICES")
     untouched = [fleet.saves(), files_of(fleet.folder / "state"), files_of(fleet.folder / ".nodenet/snapshots")]
-    run = fleet.playbook("plan", nodenet_proposed=manifest(fleet, "all.yml", moved, unmasqueraded, SECRET)).ok()
+    run = fleet.playbook("plan", nodenet_proposed=manifest(fleet, "all.yml", moved, unmasqueraded, SECRET),
+                         node_refuse=[]).ok()
     assert (diff_lines(fleet), summary(fleet)) == planned
     assert any("10.244.2.6" in line for line in planned[0]) and "→ not masqueraded" in planned[1][0]
     assert untouched == [fleet.saves(), files_of(fleet.folder / "state"), files_of(fleet.folder / ".nodenet/snapshots")]

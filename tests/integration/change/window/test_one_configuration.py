@@ -118,7 +118,8 @@ def test_a_playbook_warns_if_another_source_replaces_node_cluster(fleet):
 @pytest.mark.parametrize("is_stored", [True, False])
 def test_deleting_the_last_entries_names_the_empty_list(fleet, is_stored):
     switches = {**CALICO, "node_kube_nat": False, "calico_nat_masq": False, "node_persistence": is_stored}
-    fleet.role("node", **switches, **{f"{MAPPINGS}__web": [WEB], CIDRS: ["203.0.113.0/24"]}).ok()
+    fleet.role("node", **switches, **{f"{MAPPINGS}__web": [WEB], CIDRS: ["203.0.113.0/24"]},
+               nodenet_accept="203.0.113.0/24").ok()
     run = fleet.playbook("plan", **switches).failed(f"set {MAPPINGS}: []", f"set {CIDRS}: []")
     assert not is_stored or "FelixConfiguration" not in run.text
     fleet.role("node", **switches, **{MAPPINGS: [], CIDRS: []}, nodenet_accept=WEB["external"]).ok()
