@@ -144,16 +144,18 @@ class Site:
                 for host in self._fleet.nodes.values()]
 
     def _add_entry(self, feature):
+        """Return the arguments that accept the entry. A blocked range without Services is a loss."""
         self._counts[feature] += 1
         self._save()
+        last_range = variables(self._counts)["calico_nat_service_loop_block_cidrs"][-1]
+        return ("-e", f"nodenet_accept={last_range}") if feature == "ranges" else ()
 
     def edit(self, feature, is_audited):
         """Add two entries, and return the seconds by way."""
-        self._add_entry(feature)
-        seconds = {"role": self._playbook("site.yml")}
-        self._add_entry(feature)
-        seconds["plan"] = self._playbook("metal.nodenet.plan", changes=False)
-        seconds["apply"] = self._playbook("metal.nodenet.apply", "-e", "nodenet_plan=.nodenet/plan.json")
+        seconds = {"role": self._playbook("site.yml", *self._add_entry(feature))}
+        accept = self._add_entry(feature)
+        seconds["plan"] = self._playbook("metal.nodenet.plan", *accept, changes=False)
+        seconds["apply"] = self._playbook("metal.nodenet.apply", "-e", "nodenet_plan=.nodenet/plan.json", *accept)
         if is_audited:
             seconds["verify"] = self._playbook("metal.nodenet.verify", changes=False)
         seconds["rollback"] = self._playbook("metal.nodenet.rollback")
