@@ -209,7 +209,8 @@ def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way
                   {"from": "outside", "to": target(floating, 8080)}],
                  {"node2": {"calico_nat_floating_ip_mappings": [{"external": floating, "internal": pods(2)[0]}]}})
         run = site.run(way, "--limit", "node1,node2", nodenet_accept="expect:far", node_refuse=[]).ok()
-        assert "its break is accepted" in run.flat and "works on node2, but still needs its route" in run.flat
+        assert "works on node2, but still needs its route" in run.flat
+        assert "its break is accepted" in (site.fleet.folder / "reports/result.md").read_text()
         assert not working(site.hosts, connections)
 
 
