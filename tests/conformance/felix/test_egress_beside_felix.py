@@ -16,6 +16,7 @@ from conformance.felix import test_recordings as iptables
 from support.drivers.calico import everything
 from support.fakes.programs import running
 from support.harness.node import node
+from support.harness.waiting import bind_when_usable
 
 #: Each has an IPv4 and an IPv6 address.
 NODE, OWN, POD = ("192.0.2.11", "2001:db8::11"), ("192.0.2.50", "2001:db8::50"), ("10.244.1.7", "fd00:10:244:1::7")
@@ -43,7 +44,7 @@ def seen(outside, pod, addresses):
     sources = []
     for address in addresses:
         with outside.new_socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_STREAM) as server:
-            server.bind((address, 0))
+            bind_when_usable(server, address, 0)
             server.listen()
             with pod.connect(*server.getsockname()[:2]), server.accept()[0] as connection:
                 sources.append(connection.getpeername()[0])

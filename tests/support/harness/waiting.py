@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import errno
+import socket
 import time
 from collections.abc import Callable
 from typing import TypeVar
@@ -21,3 +23,17 @@ def wait_until(condition: Callable[[], T], what: str, seconds: float = 120, long
         # Many conditions start a program, so a long wait asks less often.
         time.sleep(min(0.02 + waited * longest_pause / 5, longest_pause))
     return result
+
+
+def bind_when_usable(opened: socket.socket, address: str, port: int) -> None:
+    """Bind a socket. A new IPv6 address is tentative until a worker of the kernel has run, also on lo."""
+    def bind() -> bool:
+        try:
+            opened.bind((address, port))
+        except OSError as error:
+            if error.errno != errno.EADDRNOTAVAIL:
+                raise
+            return False
+        return True
+
+    wait_until(bind, f"the namespace has the address {address}", 30)

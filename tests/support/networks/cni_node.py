@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from support.harness.node import Node, node
+from support.harness.waiting import bind_when_usable
 from support.networks.cnis import BRIDGE, CNIS, PodRanges
 from support.networks.wired_node import run_ip
 from support.samples.builders import endpoint_slice, service
@@ -204,7 +205,7 @@ class CniNode:
 
     def _listen(self, name: str, host: Node, address: str) -> None:
         server = self._stack.enter_context(_socket(host, address))
-        server.bind((address, PORT))
+        bind_when_usable(server, address, PORT)
         self._servers[server] = name
 
 

@@ -18,6 +18,7 @@ from contextlib import ExitStack, suppress
 from typing import NamedTuple
 
 from support.harness.node import enter_namespace, node
+from support.harness.waiting import bind_when_usable
 from support.packets.connections import LONG
 
 VERSIONS = (4, 6)
@@ -153,7 +154,7 @@ class WindowNetwork:
         client = stack.enter_context(socket.socket(socket.AF_INET6 if ":" in attempt.source else socket.AF_INET))
         client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         client.setblocking(False)
-        client.bind((attempt.source, next(self._ports[attempt.host])))
+        bind_when_usable(client, attempt.source, next(self._ports[attempt.host]))
         client.connect_ex((attempt.destination, attempt.port))
         return client
 

@@ -15,6 +15,7 @@ from contextlib import ExitStack, suppress
 from typing import NamedTuple
 
 from support.harness.node import Node
+from support.harness.waiting import bind_when_usable
 
 #: Seconds to wait for a connection that should work, and for one that should not. Load cannot fail either.
 LONG, SHORT = 20.0, 0.005
@@ -64,7 +65,7 @@ def _bound(host: Node, protocol: str, address: str, port: int) -> socket.socket:
     # A closed connection must not send packets later.
     one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     one.setblocking(False)
-    one.bind((address, port))
+    bind_when_usable(one, address, port)
     return one
 
 

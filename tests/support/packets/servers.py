@@ -12,6 +12,8 @@ import time
 from collections import Counter
 from contextlib import ExitStack, suppress
 
+from support.harness.waiting import bind_when_usable
+
 
 class CountingServers:
     """One thread accepts and answers for all. ``clients`` counts by address and port of the server."""
@@ -27,7 +29,7 @@ class CountingServers:
     def start(self, host, address, port, kind=socket.SOCK_STREAM, answers=True):
         server = self._stack.enter_context(host.new_socket(_family(address), kind))
         server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        server.bind((address, port))
+        bind_when_usable(server, address, port)
         if kind == socket.SOCK_STREAM:
             server.listen(1000)
         self._selector.register(server, selectors.EVENT_READ, answers)
