@@ -25,8 +25,8 @@ from ..module_utils.cluster.listing import Listing
 from ..module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ..module_utils.cluster.reduce import has_calico, with_proxy_config
 from ..module_utils.felix.detect.sources import enables_floating_ips
-from ..module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ..module_utils.messages import short_repr
+from ..module_utils.pods.cluster_pods import ClusterPods
 from ..modules.cluster_snapshot import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.api import read_api
@@ -36,7 +36,7 @@ from ..plugin_utils.common.cluster.listed_services import note_listing
 from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
 from ..plugin_utils.common.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
 from ..plugin_utils.common.cluster.reduce import compress, reduce_objects
-from ..plugin_utils.common.cluster.saved_pods import saved_pod_directory
+from ..plugin_utils.common.cluster.saved_pods import saved_cluster_pods
 from ..plugin_utils.common.cluster.selection import select, title
 from ..plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
 from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
@@ -87,7 +87,7 @@ class ActionModule(ActionBase):
         if not listings:
             for message in find_mistakes(items):
                 show_warning(f"{source}: {message}")
-        pods, items = self._pod_directory(options, source, items, listings)
+        pods, items = self._cluster_pods(options, source, items, listings)
         guards, calico, read = Guards(options["audit"]), has_calico(items), {*kinds_read(items), *listings}
         selected = select(items, options["select"])
         services = _services(selected)
@@ -119,12 +119,12 @@ class ActionModule(ActionBase):
                 "overlaps": overlaps, "calico": calico, "changes": changes, "notes": guards.notes,
                 "workloads": workloads}
 
-    def _pod_directory(self, options: dict[str, Any], source: str, items: list[Any],
-                       listings: dict[str, Listing]) -> tuple[PodDirectory, list[Any]]:
+    def _cluster_pods(self, options: dict[str, Any], source: str, items: list[Any],
+                       listings: dict[str, Listing]) -> tuple[ClusterPods, list[Any]]:
         """Return the index, and the objects for the snapshot. These are the same whichever hosts have mappings."""
         if sha256_in_name(source):
-            return saved_pod_directory(source), items
-        index = PodDirectory.of(items, has_all="Pod" in listings)
+            return saved_cluster_pods(source), items
+        index = ClusterPods.of(items, has_all="Pod" in listings)
         if "Pod" not in listings or self._has_kinds or self._needs_pods(options, items):
             return index, items
         del listings["Pod"]

@@ -27,8 +27,8 @@ from statistics import median
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from ansible_collections.metal.nodenet.plugins.module_utils.egress.selection import pod_selectors, selected_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import ClusterPods
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.selection import pod_selectors, selected_pods
 from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.samples.builders import running_pod
@@ -116,7 +116,7 @@ class Case:
         if way == "module":
             if self._name != BASE:
                 # The controller looks the pods up, and leaves them out of the cluster file.
-                own = PodDirectory.of([pod for pod in self._pods if pod["spec"]["nodeName"] == "node1"], has_all=True)
+                own = ClusterPods.of([pod for pod in self._pods if pod["spec"]["nodeName"] == "node1"], has_all=True)
                 arguments.update(cluster=str(self._folder / "nodes.json"), remote_src=True,
                                  named_pods=selected_pods(own, pod_selectors(options["entries"])))
             path = self._fleet.write("arguments.json", {**arguments, "default_refusal": {}, "_ansible_diff": is_check,

@@ -40,8 +40,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Policy,
     Workloads,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.egress.pods import new_record
-from ansible_collections.metal.nodenet.plugins.module_utils.egress.selection import SelectedPod
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
     EntryTargets,
@@ -49,10 +47,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.
     Tally,
     TrialSet,
     TrialTarget,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import (
-    PodDirectory,
-    PodLocation,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
@@ -72,6 +66,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.fol
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import HealthAnswer
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import AUDITED_SYSCTLS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import (
+    ClusterPods,
+    PodLocation,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import new_record
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.selection import SelectedPod
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import _to_json
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
@@ -108,7 +108,7 @@ FILES = {
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
     "cache/versions.json": formats.CLUSTER_STAMPS, "versions-*": formats.SNAPSHOT_VERSIONS,
-    "pods-*": formats.POD_DIRECTORY}
+    "pods-*": formats.CLUSTER_PODS}
 #: test_command_log.py opens the files that releases have written.
 ONLY_READ = (formats.LAST_RUN, formats.FAILED_ATTEMPTS, formats.UNDONE_CHANGES)
 #: Keys of mappings whose own keys are data.
@@ -192,7 +192,7 @@ def current_formats(folder):
     found[formats.CLUSTER_SNAPSHOT.name].add(f"correction: {' '.join(Correction._fields)}")
     for kind in (formats.CLUSTER_STAMPS, formats.SNAPSHOT_VERSIONS):
         found[kind.name].update(" ".join(packed._fields) for packed in (KindVersions, ObjectVersion))
-    found[formats.POD_DIRECTORY.name].update(" ".join(kind._fields) for kind in (PodDirectory, PodLocation))
+    found[formats.CLUSTER_PODS.name].update(" ".join(kind._fields) for kind in (ClusterPods, PodLocation))
     found[formats.RUNTIME_RECORD.name].update(
         _to_json(FlowSelector("ipv4", frozenset(), 0, frozenset(), "", "", untranslated=True)))
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))

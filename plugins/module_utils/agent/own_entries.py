@@ -30,7 +30,7 @@ def has_pod_names(params: Mapping[str, Any]) -> bool:
     """Return whether mappings or egress entries name their pods."""
     if not params.get("entries"):
         return bool(names_of_pods(params.get("mappings")))
-    from ..egress.selection import pod_selectors
+    from ..pods.selection import pod_selectors
 
     return bool(pod_selectors(params["entries"]))
 

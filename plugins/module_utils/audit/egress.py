@@ -30,8 +30,6 @@ from ..cluster.workloads import WORKLOADS
 from ..egress.entries import read_entries
 from ..egress.module import MissingAddressError, pods_of_selectors
 from ..egress.options import EgressOptions
-from ..egress.pods import LOCAL_PODS, PodResolver
-from ..egress.selection import SelectedPod
 from ..finding import BROKEN, Code
 from ..messages import first_names
 from ..netfilter.nftables.egress_rules import EgressRule, rules_in
@@ -39,6 +37,8 @@ from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of
 from ..node_state.part import Part
+from ..pods.local import LOCAL_PODS, PodResolver
+from ..pods.selection import SelectedPod
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection
 from ..reconcile.result import RunResult

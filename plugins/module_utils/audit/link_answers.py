@@ -17,12 +17,12 @@ from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
 from ..diagnosis.check import failure_of
 from ..diagnosis.summary import Fact, Summary
-from ..felix.floating_ips.link_answers import LINK_ANSWERS, LinkAnswer, ask_links
 from ..felix.options import FloatingIPOptions
 from ..finding import BROKEN, NOTE, WARNING, Code, Finding, merge_subjects
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.announcements import ANNOUNCEMENTS
 from ..node_state.state import NodeState
+from ..own_table.link_answers import LINK_ANSWERS, LinkAnswer, ask_links
 from .comparison import Comparison
 from .floating_summary import TOPIC as FLOATING_TOPIC
 from .floating_summary import FloatingSummary

@@ -9,7 +9,6 @@ from dataclasses import replace
 
 from ..felix.floating_ips.chains import mappings_in
 from ..felix.floating_ips.named_pods import LocatedMapping, locate
-from ..felix.floating_ips.pod_directory import PodLocation
 from ..felix.names import FIP_DNAT
 from ..felix.options import FloatingIPOptions
 from ..felix.parameter import Sign
@@ -18,6 +17,7 @@ from ..finding import WARNING, Code
 from ..node_state.local_pods import absent_pods
 from ..node_state.parts.follower import FOLLOWER, FollowerFault
 from ..node_state.state import NodeState
+from ..pods.cluster_pods import PodLocation
 from ..reconcile.context import RunContext
 
 POD_MOVED = Code(

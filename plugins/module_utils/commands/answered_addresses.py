@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ..cluster.input import cluster_objects
-from ..felix.floating_ips.link_answers import LinkAnswer, announced_now, ask_links, with_old_nodes
 from ..felix.floating_ips.objects import named_mappings
 from ..felix.options import FloatingIPOptions
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import announced_in
 from ..node_state.state import NodeState
+from ..own_table.link_answers import LinkAnswer, announced_now, ask_links, with_old_nodes
 from ..reconcile.context import RunContext
 from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.states import ModuleOptions

@@ -14,13 +14,13 @@ from ..agent.lock import locked
 from ..audit.egress import POD_EVIDENCE, PodEvidence
 from ..audit.moved_pods import has_working_follower
 from ..cluster.kinds import LOCAL_POD, markers
-from ..egress.pods import LOCAL_PODS, read_bindings
-from ..egress.selection import SelectedPod, pod_selectors, selected_pods
 from ..felix.floating_ips.named_pods import followed_pods
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import node_path
 from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..node_state.state import NodeState
+from ..pods.local import LOCAL_PODS, read_bindings
+from ..pods.selection import SelectedPod, pod_selectors, selected_pods
 from ..state_dir import StateDir
 
 #: Seconds to wait for an update of the follower to end.

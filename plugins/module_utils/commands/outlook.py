@@ -17,7 +17,6 @@ from ..cluster.lenient import value_at
 from ..felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
-from ..felix.floating_ips.link_answers import LINK_ANSWERS
 from ..felix.options import FloatingIPOptions
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
@@ -29,6 +28,7 @@ from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
+from ..own_table.link_answers import LINK_ANSWERS
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.outlook_fields import OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use

@@ -9,14 +9,12 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
-from ..cluster.fields import FieldReader, is_name
-from ..felix.fields import read_address, read_network
+from ..cluster.calico_fields import read_address, read_network
+from ..cluster.fields import FieldReader
 from ..netfilter.model import FAMILIES
 from ..netfilter.nftables.egress_rules import KEEP, entry_name
 from ..netfilter.rules.addresses import Network
-
-#: In place of a pod's name: all pods of the namespace.
-ANY_POD = "*"
+from ..pods.selection import names_pods
 
 
 class EgressEntry(NamedTuple):
@@ -69,12 +67,6 @@ def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any]) -> Egress
     destinations = _read_destinations(item, raw, family)
     return EgressEntry(place, source, network, destinations, address,
                        sorted({destination.family for destination in destinations}))
-
-
-def names_pods(source: object) -> bool:
-    """Return whether the key ``from`` is NAMESPACE/POD or NAMESPACE/*. A namespace has neither dots nor colons."""
-    namespace, _slash, pod = str(source).partition("/")
-    return is_name(namespace) and not {".", ":"} & {*namespace} and (pod == ANY_POD or is_name(pod))
 
 
 def _read_source(item: FieldReader, source: str) -> Network:

@@ -10,10 +10,10 @@ from typing import Any
 
 from ..cluster.input import cluster_objects, node_name_of
 from ..cluster.inside import ClusterAddresses, unknown_pods_error
+from ..cluster.kinds import MissingKindError
 from ..cluster.own_node import find_own_node
 from ..felix.address_names import address_names
 from ..felix.floating_ips.named_pods import followed_pods
-from ..felix.floating_ips.pod_directory import PodDirectory
 from ..messages import first_names
 from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.model import DesiredState
@@ -23,6 +23,9 @@ from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.addresses import ADDRESSES
+from ..pods.cluster_pods import ClusterPods
+from ..pods.local import LOCAL_PODS, RECORD, PodResolver, new_record, read_bindings
+from ..pods.selection import SelectedPod, pod_selectors, selected_pods
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
@@ -30,8 +33,6 @@ from ..reconcile.own_table.dataplane import OwnTableDataplane
 from ..reconcile.traffic import LISTED_EGRESS
 from .entries import EgressEntry, addresses_by_name, read_entries
 from .options import EgressOptions
-from .pods import LOCAL_PODS, RECORD, PodResolver, new_record, read_bindings
-from .selection import SelectedPod, pod_selectors, pods_on_node, selected_pods
 
 
 class MissingAddressError(ValueError):
@@ -129,6 +130,21 @@ class _NodeEntries:
             self._refuse(unknown_pods_error(entry.place, family, sources[0]))
 
 
+def pods_on_node(entries: Sequence[EgressEntry], selected: Mapping[str, Sequence[Any]], node: str,
+                 cluster: str | None) -> dict[str, list[SelectedPod]]:
+    """Return the pods of one node from the result of :func:`selected_pods`. Raises ``MissingKindError``."""
+    for entry in entries:
+        if entry.network is None and entry.source not in selected:
+            source = f"cluster: {cluster} does not show" if cluster else "without cluster, nothing shows"
+            raise MissingKindError(
+                f"{entry.place}: from: {entry.source!r}: {source} which pods these are",
+                "Export the Pods, too: kubectl get pods -A -o yaml",
+                "If the API is the source, its option kinds must contain Pod, and its user needs the verb list for "
+                "pods")
+    return {selector: [pod for pod in map(SelectedPod._make, pods) if pod.node == node]
+            for selector, pods in selected.items()}
+
+
 def pods_of_selectors(options: EgressOptions, objects: Sequence[Any]) -> Mapping[str, Sequence[Any]]:
     """Return the result of ``selected_pods``, from the follower, the controller or the objects."""
     selectors, followed = pod_selectors(options.entries), followed_pods(objects)
@@ -136,7 +152,7 @@ def pods_of_selectors(options: EgressOptions, objects: Sequence[Any]) -> Mapping
         return {}
     if followed is None and options.named_pods is not None:
         return options.named_pods
-    return selected_pods(followed or PodDirectory.of(objects), selectors)
+    return selected_pods(followed or ClusterPods.of(objects), selectors)
 
 
 def stale_flows(family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:

@@ -10,14 +10,14 @@ from contextlib import suppress
 from ipaddress import ip_interface
 
 from ..cluster.inside import ClusterAddresses
-from ..egress.pods import LOCAL_PODS, PodResolver, read_bindings
-from ..egress.selection import SelectedPod
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import OVERLAYS
 from ..netfilter.model import FAMILIES
 from ..node_state.local_pods import absent_pods
 from ..node_state.parts.network import Network
 from ..node_state.state import NodeState
+from ..pods.local import LOCAL_PODS, PodResolver, read_bindings
+from ..pods.selection import SelectedPod
 from ..reconcile.family_rules import outer_links
 from ..trace.compare.frontends import has_proxy_rules, node_port_addresses
 from ..trace.compare.surroundings import Surroundings

@@ -12,6 +12,7 @@ from typing import Any
 from ..netfilter.nftables.model import NFT_FAMILIES, NftChain, NftTable
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.nftables.own_table import rules_of
+from ..own_table.floating_rules import keys_in
 from ..trace.compare.address_names import AddressName
 from ..trace.compare.chosen_sources import own_table_in
 from ..trace.compare.pools import ALL_HOSTS, ALL_POOLS, MASQUERADED_POOLS, by_addresses, calico_table, set_members
@@ -20,7 +21,6 @@ from ..trace.model.ranges import complement, union
 from ..trace.model.values import network_ranges
 from . import names
 from .floating_ips.chains import mappings_in
-from .floating_ips.own_rules import keys_in
 from .ip_pools import Pool
 
 #: The kinds of ``shown_entries``, and the value of a pool whose pods are masqueraded.

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from ..cluster.calico_fields import as_member
 from ..netfilter.rules.addresses import Network
 from . import names
-from .fields import as_member
 from .rule import Rule
 
 

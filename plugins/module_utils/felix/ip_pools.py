@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
+from ..cluster.calico_fields import check_calico_api, read_network, read_object
 from ..cluster.fields import FieldReader, KubernetesObject, flatten_lists
 from ..netfilter.rules.addresses import Network
-from .fields import check_calico_api, read_network, read_object
 
 _USES = ("Workload", "Tunnel", "LoadBalancer")
 

@@ -242,7 +242,7 @@ class FloatingIPOptions(NatOptions):
     pod_networks: Sequence[str] | None = option("list", elements="str")
     #: The floating IPs with ``internal`` and ``announce`` whose pods are on other nodes.
     with_distant_pods: Sequence[str] = ()
-    #: What the controller has looked up; see ``floating_ips/pod_directory.py``.
+    #: What the controller has looked up; see ``pods/cluster_pods.py``.
     named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
     #: The addresses of all exported pods that can be on this node.
     pod_addresses: Sequence[str] | None = option("list", elements="str")

@@ -172,7 +172,7 @@ PLAN_VALUE = Format("plan as a value", [dict])
 POD_NAMES = Format("pod names")
 #: Version 2 has the node of each address, the names of Nodes, the Pods without an own address, the owners, and
 #: the namespaces that are left out. Version 3 adds the UIDs.
-POD_DIRECTORY = Format("pods of a snapshot", [lambda old: {
+CLUSTER_PODS = Format("pods of a snapshot", [lambda old: {
     **old, "nodes": {address: pod[0] for pod in old["pods"].values() for address in pod[1].values()},
     "node_names": dict.fromkeys(old["other_addresses"], ""), "other_pods": {}, "owners": {}, "left_out": None},
     lambda old: {**old, "uids": {}}])

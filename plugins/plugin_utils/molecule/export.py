@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from ...module_utils.cluster.conversions import as_flag, as_list, as_number, as_text
 from ...module_utils.expectations.layout import ClusterLayout
-from ...module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ...module_utils.pods.cluster_pods import ClusterPods
 from ..common.cluster.pod_names import pod_names
 from ..common.node.exported_pods import ExportedPods
 
@@ -79,7 +79,7 @@ class Export:
         for item in items:
             self.kinds[value(item, "kind")].append(item)
         all_items = list(chain.from_iterable(self.kinds.values()))
-        self.pods = PodDirectory.of(all_items)
+        self.pods = ClusterPods.of(all_items)
         self.layout = ClusterLayout(all_items, self.pods.nodes)
         self.placed_pods = ExportedPods.of(self.layout, self.pods, pod_names(all_items))
         self.endpoints: dict[str, list[Endpoint]] = defaultdict(list)

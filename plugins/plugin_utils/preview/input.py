@@ -15,7 +15,7 @@ import ansible.constants as C
 
 from ...module_utils.cluster.kinds import ALL_PODS, FROM_EMPTY_LIST, kinds_read, markers, with_markers, without_markers
 from ...module_utils.cluster.reduce import has_calico
-from ...module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ...module_utils.pods.cluster_pods import ClusterPods
 from ..common.cluster.api import ListExtras
 from ..common.cluster.api_options import ApiOptions
 from ..common.cluster.node_cluster import warn_if_replaced
@@ -23,7 +23,7 @@ from ..common.cluster.overlaps import find_overlaps, read_ranges
 from ..common.cluster.pod_names import pod_names
 from ..common.cluster.reading import save_node_cluster, save_snapshot
 from ..common.cluster.reduce import compress, reduce_objects
-from ..common.cluster.saved_pods import save_pod_directory
+from ..common.cluster.saved_pods import save_cluster_pods
 from ..common.cluster.selection import select
 from ..common.files import file_errors, write_private
 from ..common.runtime.private_names import loader_of
@@ -91,7 +91,7 @@ class PreviewInput:
                                      namespaces.pop() if is_narrow else "", self._manifests.kinds)}
 
     def store(self, items: list[Any], read: Collection[str], options: Mapping[str, Any],
-              pods: PodDirectory | None = None) -> dict[str, str]:
+              pods: ClusterPods | None = None) -> dict[str, str]:
         """Write the input of the nodes and of the report. ``read``: the kinds that were read, also the empty ones."""
         # The API has listed all Pods that the manifests concern.
         listed = [ALL_PODS] if self._is_current and "Pod" in read else []
@@ -113,7 +113,7 @@ class PreviewInput:
             for name, content in files.items():
                 write_private(os.path.join(self.folder, name), compress("the cluster or a manifest", content))
             write_private(os.path.join(self.folder, FACTS_FILE), json.dumps(facts).encode())
-            save_pod_directory(os.path.join(self.folder, NODES_FILE), pods or PodDirectory.of(items))
+            save_cluster_pods(os.path.join(self.folder, NODES_FILE), pods or ClusterPods.of(items))
         return {"preview": self.folder}
 
 

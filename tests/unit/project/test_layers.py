@@ -27,6 +27,7 @@ _LAYERS = (
     ("diagnosis", "expectations"),
     ("egress",),
     ("kube_proxy", "felix", "sender"),
+    ("own_table", "pods"),
     ("cluster",),
     ("reconcile",),
     ("runtime_files", "sysctl_files"),

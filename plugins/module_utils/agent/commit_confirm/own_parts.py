@@ -15,9 +15,6 @@ from typing import Any, NamedTuple
 
 from ...cluster.inside import ClusterAddresses
 from ...egress import module as egress
-from ...egress.entries import names_pods
-from ...egress.pods import RECORD, PodResolver, read_local_pods
-from ...egress.selection import SelectedPod
 from ...felix.floating_ips.chains import mappings_in, stale_flows_between
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
@@ -39,6 +36,8 @@ from ...netfilter.nftables.spelling import networks_in
 from ...netfilter.rules.addresses import Address, parse_address, parse_network
 from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
+from ...pods.local import RECORD, PodResolver, read_local_pods
+from ...pods.selection import SelectedPod, names_pods
 from ...reconcile.context import RunContext
 from ...reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
 from ...reconcile.states import RunOptions

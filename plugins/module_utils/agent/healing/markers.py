@@ -62,7 +62,7 @@ def own_table_faults(configuration: Configuration) -> list[str]:
             missing += missing_announcements(markers[ANNOUNCED])
         faults = [f"missing: {text}" for text in missing]
         if configuration.module == EGRESS_MODULE:
-            from ...egress.pods import has_changed
+            from ...pods.local import has_changed
 
             if has_changed():
                 faults.append("the pods or the addresses of the node have changed")

@@ -10,13 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from ...cluster.calico_fields import check_calico_api
 from ...cluster.fields import FieldReader, KubernetesObject
 from ...messages import short_repr
 from ...netfilter.kernel.programs import FELIX_PROGRAMS, OtherProgram
 from ...node_state.part import Part
 from ...node_state.state import NodeState
 from ...reconcile.origin import Origin
-from ..fields import check_calico_api
 from ..options import PARAMETERS
 from .selector import selects
 

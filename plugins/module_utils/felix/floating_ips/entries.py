@@ -17,13 +17,13 @@ from ...messages import first_names
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...netfilter.rules.addresses import parse_address
+from ...own_table.mapping_keys import MappingKeys
 from ...reconcile.context import RunContext
 from .. import names
 from ..entries.kind import Contents, Entries, EntryKind
 from ..entries.listing import Listing
 from ..options import BPF, MAPPING_KEYS, FloatingIPOptions
 from .chains import absent_rules, desired_rules, mappings_in
-from .mapping_keys import MappingKeys
 from .module import with_distant_pods
 from .named_pods import inline_floating_ips
 from .objects import FloatingIP, named_mappings, read_endpoints, read_mappings, split_bare_addresses
@@ -114,7 +114,7 @@ def _with_own_table(options: FloatingIPOptions, existing: Entries, context: RunC
     """Only the record has the keys of earlier tasks. Raise ``ValueError`` if the node shows that it lacks some."""
     shown: dict[str, MappingKeys] = {}
     if OWN_TABLE in context.node.table_names():
-        from .own_rules import keys_in
+        from ...own_table.floating_rules import keys_in
 
         shown = {external: keys for family in FAMILIES
                  for external, keys in keys_in(context.node.own_table(family)).items()}

@@ -18,6 +18,7 @@ from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...node_state.local_pods import absent_pods
 from ...node_state.parts.announcements import ANNOUNCEMENTS
 from ...node_state.parts.network import NETWORK
+from ...pods.cluster_pods import ClusterPods
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import DataplanePlan
 from ...reconcile.definition import Detection, EarlierRuns
@@ -50,7 +51,6 @@ from .objects import (
     read_mappings,
     split_bare_addresses,
 )
-from .pod_directory import PodDirectory
 
 
 def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:
@@ -121,7 +121,7 @@ def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
         objects = cluster_objects(options, objects, warnings)
     # The controller compares the mappings with a file that it has sent.
     if objects and options.mappings and not options.cluster_sha256:
-        exported = PodDirectory.of(objects)
+        exported = ClusterPods.of(objects)
         warnings += stale_warnings(read_mappings(options.mappings)[0], exported)
         warnings += passing_name_warnings(named_mappings(options.mappings, []), exported)
     return inline_floating_ips(options, objects or ())

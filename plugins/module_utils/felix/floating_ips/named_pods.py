@@ -15,6 +15,7 @@ from ...cluster.lenient import mappings_among, value_at
 from ...netfilter.model import FAMILIES
 from ...netfilter.rules.addresses import parse_address
 from ...node_state.local_pods import may_have_pod
+from ...pods.cluster_pods import ClusterPods
 from ...reconcile.context import RunContext
 from ...reconcile.definition import EarlierRuns
 from ..names import FIP_DNAT
@@ -23,7 +24,6 @@ from ..parameter import Sign
 from ..unread import rules_in
 from .chains import mappings_in
 from .objects import FloatingIP, NamedMapping, named_mappings, read_mappings
-from .pod_directory import PodDirectory
 
 
 class LocatedMapping(NamedTuple):
@@ -41,7 +41,7 @@ def locate(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[st
                 if mapping.external.family in (options.families or FAMILIES)]
     if not mappings:
         return []
-    exported = PodDirectory.of(objects) if options.named_pods is None else PodDirectory(options.named_pods)
+    exported = ClusterPods.of(objects) if options.named_pods is None else ClusterPods(options.named_pods)
     followed, node = followed_pods(objects), node_name_of(options.node_name)
     located = []
     for mapping in mappings:
@@ -58,12 +58,12 @@ def locate(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[st
     return located
 
 
-def followed_pods(objects: Sequence[Any]) -> PodDirectory | None:
+def followed_pods(objects: Sequence[Any]) -> ClusterPods | None:
     """Return the pods of this node if the objects are those of the follower."""
     if LOCAL_POD not in kinds_read(objects):
         return None
     pods = objects_by_kind(objects, [LOCAL_POD])[LOCAL_POD]
-    return PodDirectory.of(({**pod, "kind": "Pod"} for pod in mappings_among(pods)), has_all=True)
+    return ClusterPods.of(({**pod, "kind": "Pod"} for pod in mappings_among(pods)), has_all=True)
 
 
 def _unknown_pod(mapping: NamedMapping, options: FloatingIPOptions) -> MissingKindError:
@@ -82,7 +82,7 @@ def inline_floating_ips(options: FloatingIPOptions, objects: Sequence[Any]) -> t
     return [*floating_ips, *named], warnings
 
 
-def stale_warnings(floating_ips: Sequence[FloatingIP], index: PodDirectory) -> Iterator[str]:
+def stale_warnings(floating_ips: Sequence[FloatingIP], index: ClusterPods) -> Iterator[str]:
     """Yield a warning for each given internal address that the cluster contradicts."""
     owners, unused = index.names_by_address(), index.unused(floating.internal.text for floating in floating_ips)
     for floating in floating_ips:
@@ -106,7 +106,7 @@ def stale_warnings(floating_ips: Sequence[FloatingIP], index: PodDirectory) -> I
                    "it follow its pod, leave out internal, and name the pod in endpoint")
 
 
-def passing_name_warnings(mappings: Iterable[NamedMapping], index: PodDirectory) -> Iterator[str]:
+def passing_name_warnings(mappings: Iterable[NamedMapping], index: ClusterPods) -> Iterator[str]:
     """Yield a warning for each mapping whose pod will be replaced by one with another name."""
     for mapping in mappings:
         if owner := index.owners.get(mapping.pod):
@@ -142,7 +142,7 @@ def misspelled_pod(options: FloatingIPOptions, objects: Sequence[Any], context: 
     unplaced = [(located.mapping, old) for located, old in _leaving(options, objects, context) if not located.internal]
     if not (unplaced and options.enabled) or options.removes_entries:
         return ""
-    exported = PodDirectory.of(objects) if options.named_pods is None else PodDirectory(options.named_pods)
+    exported = ClusterPods.of(objects) if options.named_pods is None else ClusterPods(options.named_pods)
     running, last_names = {*(options.pod_addresses or ()), *exported.names_by_address()}, _last_names(earlier)
     for (external, pod, place, _keys), old in unplaced:
         if old in running and not exported.find(pod).node and last_names.get(external.text) != pod:
@@ -175,7 +175,7 @@ def _check_has_left(mapping: NamedMapping, old: str, options: FloatingIPOptions,
     """Raise ``MissingKindError`` if the node has a pod at the old address, and no exported Pod accounts for it."""
     if not options.enabled or LOCAL_POD in kinds_read(objects):
         return
-    exported = PodDirectory.of(objects) if options.named_pods is None else PodDirectory(options.named_pods)
+    exported = ClusterPods.of(objects) if options.named_pods is None else ClusterPods(options.named_pods)
     if old in (*(options.pod_addresses or ()), *exported.names_by_address()) or not may_have_pod(context.node, old):
         return
     raise MissingKindError(

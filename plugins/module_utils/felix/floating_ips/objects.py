@@ -9,37 +9,21 @@ import json
 from collections.abc import Collection, Iterable, Iterator
 from typing import Any, NamedTuple
 
+from ...cluster.calico_fields import read_address, read_objects
 from ...cluster.fields import FieldReader, KubernetesObject, ObjectError, flatten_lists, is_name
 from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ...cluster.kinds import follows_pod
 from ...messages import one_line
 from ...netfilter.rules.addresses import Address, parse_address, parse_network
-from ..fields import read_address, read_objects
+from ...own_table.floating_ip import FloatingIP
+from ...own_table.mapping_keys import MappingKeys, read_keys
+from ...pods.addresses import internal_addresses
 from ..options import MAPPING_KEYS
-from .mapping_keys import MappingKeys, read_keys
 
-_POD_IPS = "cni.projectcalico.org/podIPs"
-_POD_IP = "cni.projectcalico.org/podIP"
-_AWS_POD_IPS = "vpc.amazonaws.com/pod-ips"
-_FINISHED = ("Failed", "Succeeded", "Completed")
 _OPENSTACK = "openstack"
 _PRIVATE_NETWORKS = [parse_network(text) for text in (
     "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")]
 _FLOATING_IPS = f"metadata.annotations[{FLOATING_IPS_ANNOTATION}]"
-
-
-class FloatingIP(NamedTuple):
-    """An external address that leads to an internal address of the same family."""
-
-    external: Address
-    internal: Address
-    #: The name of the pod or virtual machine, for messages.
-    endpoint: str
-    #: Floating IPs of OpenStack work even if the option ``enabled`` is false.
-    openstack: bool = False
-    #: Whether the internal address was looked up by the name in ``endpoint``.
-    is_named: bool = False
-    keys: MappingKeys = MappingKeys()
 
 
 class NamedMapping(NamedTuple):
@@ -200,23 +184,6 @@ def _of_pod(item: KubernetesObject, node_name: str) -> list[FloatingIP]:
     return found
 
 
-def internal_addresses(pod: KubernetesObject) -> dict[str, Address] | None:
-    """Return where floating IPs lead in each family; None for a Pod that has ended or uses its node's network."""
-    if pod.flag(pod.mapping(pod.raw, "spec", "spec"), "hostNetwork", "spec.hostNetwork", False) or _is_finished(pod):
-        return None
-    # Calico uses the last address of each family.
-    return {address.family: address for address in _pod_addresses(pod)}
-
-
-def _is_finished(item: KubernetesObject) -> bool:
-    """Return whether the pod no longer uses its addresses."""
-    status = item.mapping(item.raw, "status", "status")
-    if item.text(status, "phase", "status.phase") in _FINISHED:
-        return True
-    meta = item.mapping(item.raw, "metadata", "metadata")
-    return bool(meta.get("deletionTimestamp")) and item.annotations.get(_POD_IP) == ""
-
-
 def _parse_annotation(item: KubernetesObject, text: str) -> list[str]:
     try:
         value = json.loads(text)
@@ -225,22 +192,3 @@ def _parse_annotation(item: KubernetesObject, text: str) -> list[str]:
     if not isinstance(value, list) or not all(isinstance(entry, str) for entry in value):
         raise item.error(_FLOATING_IPS, text, "is not a JSON list of strings")
     return value
-
-
-def _pod_addresses(item: KubernetesObject) -> list[Address]:
-    """Return the addresses in the first field of the pod that has any."""
-    for field, texts in _address_fields(item):
-        given = [text for text in texts if text]
-        if given:
-            return [read_address(item, field, text.strip().partition("/")[0]) for text in given]
-    return []
-
-
-def _address_fields(item: KubernetesObject) -> Iterator[tuple[str, list[str]]]:
-    status = item.mapping(item.raw, "status", "status")
-    pod_ips = item.mappings(status, "podIPs", "status.podIPs")
-    yield "status.podIPs", [item.text(entry, "ip", "status.podIPs[].ip") for entry in pod_ips]
-    yield "status.podIP", [item.text(status, "podIP", "status.podIP")]
-    for key in (_POD_IPS, _POD_IP, _AWS_POD_IPS):
-        field = f"metadata.annotations[{key}]"
-        yield field, item.text(item.annotations, key, field).split(",")

@@ -9,6 +9,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
+from ...cluster.calico_fields import overlap
 from ...cluster.input import inline_mistakes, objects_by_kind
 from ...netfilter.model import IPV4
 from ...netfilter.rules.addresses import Network
@@ -16,7 +17,6 @@ from .. import names
 from ..desired import ManagerRules
 from ..entries.kind import Contents, EntryKind
 from ..entries.listing import Listing
-from ..fields import overlap
 from ..ip_pools import Pool, read_pools
 from ..options import POOLS_AND_HOSTS, MasqueradeOptions
 from .chains import absent_rules, desired_rules, settings_in

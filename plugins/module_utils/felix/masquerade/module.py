@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ...cluster.calico_fields import as_member
 from ...cluster.input import ClusterFile, inline_mistakes, objects_by_kind, read_input
 from ...cluster.kinds import MissingKindError, describe_missing, kinds_read
 from ...netfilter.model import IPV4
@@ -21,7 +22,6 @@ from ..definition import calico_module
 from ..desired import ManagerRules
 from ..detect.detect import Adjustment
 from ..detect.sources import Setting
-from ..fields import as_member
 from ..ip_pools import read_pools
 from ..module import Manager
 from ..options import POOLS_AND_HOSTS, MasqueradeOptions

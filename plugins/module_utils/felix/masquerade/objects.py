@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ...cluster.calico_fields import network_of, read_address, read_network, read_object
 from ...cluster.fields import FieldReader, KubernetesObject, flatten_lists
 from ...netfilter.model import FAMILIES, IPV4, IPV6
 from ...netfilter.rules.addresses import Network
-from ..fields import network_of, read_address, read_network, read_object
 
 _ANNOTATIONS = {IPV4: "projectcalico.org/IPv4Address", IPV6: "projectcalico.org/IPv6Address"}
 

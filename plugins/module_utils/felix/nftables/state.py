@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from ...cluster.calico_fields import as_member, overlap
 from ...netfilter.nftables.model import SET, NftChain, NftSet
 from ...netfilter.nftables.part import DesiredPart
 from ...netfilter.rules.addresses import BITS, Network, parse_network
 from .. import names
 from ..desired import AddressSet, ManagerRules
-from ..fields import as_member, overlap
 from ..options import CalicoOptions
 from .rules import NftablesSyntax, listed_address
 

@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from ...cluster.calico_fields import overlap
 from ...netfilter.rules.addresses import Network
 from .. import names, rule, shared_chains
 from ..desired import ManagerRules, RuleChain
-from ..fields import overlap
 from ..options import DISABLED, REJECT, ServiceLoopOptions
 from .objects import ServiceCidr
 

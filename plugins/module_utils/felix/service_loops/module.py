@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from ...cluster.calico_fields import network_of
 from ...cluster.input import ClusterFile, inline_mistakes, objects_by_kind, read_input
 from ...cluster.reduce import has_calico
 from ...netfilter.rules.addresses import parse_address
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection
 from ..definition import calico_module
-from ..fields import network_of
 from ..ip_pools import Pool, read_pools
 from ..module import Manager
 from ..names import CIDR_BLOCK

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from ...cluster.calico_fields import check_calico_api, has_host_bits, read_network, read_objects
 from ...cluster.fields import FieldReader, KubernetesObject
 from ...messages import short_repr
 from ...netfilter.rules.addresses import Network
-from ..fields import check_calico_api, has_host_bits, read_network, read_objects
 
 CIDR_LISTS = ("serviceClusterIPs", "serviceExternalIPs", "serviceLoadBalancerIPs")
 #: Calico reads service CIDRs from the BGPConfiguration with this name only.

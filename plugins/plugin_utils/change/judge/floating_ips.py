@@ -12,10 +12,10 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Any, NamedTuple
 
 from ....module_utils.felix.address_names import FLOATING_IPS, MAPPING_KEYS
-from ....module_utils.felix.floating_ips.mapping_keys import MappingKeys
+from ....module_utils.own_table.mapping_keys import MappingKeys
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.compare.surroundings import PodPlace
-from ...common.cluster.saved_pods import noted_pod_directory
+from ...common.cluster.saved_pods import noted_cluster_pods
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .evidence import HostEvidence
@@ -221,7 +221,7 @@ def places_by_objects(places: Mapping[str, str], host: str, sent: Iterable[Mappi
     result = dict(places)
     unknown = [address for address, place in places.items() if place == PodPlace.UNKNOWN]
     for options in sent if unknown else ():
-        pods = noted_pod_directory(str(options.get("cluster_sha256")))
+        pods = noted_cluster_pods(str(options.get("cluster_sha256")))
         names = {host, options.get("node_name") or host, *(options.get("node_candidates") or ())}
         result.update(dict.fromkeys(pods.unused(unknown), PodPlace.ABSENT.value))
         result.update({address: PodPlace.HERE.value for address in unknown if pods.nodes.get(address) in names})

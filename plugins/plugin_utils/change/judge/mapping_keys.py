@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ....module_utils.felix.floating_ips.mapping_keys import MappingKeys, PortRange, joined_ports
+from ....module_utils.own_table.mapping_keys import MappingKeys, PortRange, joined_ports
 from ....module_utils.trace.model.ranges import intervals, subtract, union
 
 ANNOUNCE, OUTGOING, PORTS = "announce", "outgoing", "ports"

@@ -19,7 +19,7 @@ from ....module_utils.netfilter.model import FAMILIES
 from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.reconcile.outlook_fields import FoundUse
 from ....module_utils.system.localnet import BEFORE_RULES
-from ...common.cluster.saved_pods import noted_pod_directory
+from ...common.cluster.saved_pods import noted_cluster_pods
 from ...common.node.exported_pods import ExportedPods, named_clients, pool_networks_in
 from ...common.node.mapped_pods import MappedPods
 from .host_settings import HostSettings
@@ -100,4 +100,4 @@ def name_clients(use: FoundUse, checksums: Iterable[str]) -> None:
     """Add the names that the cluster files with these checksums have for the clients."""
     clients = {path["client"] for paths in use["paths"].values() for path in paths}
     use["names"] = {address: name for sha256 in checksums
-                    for address, name in noted_pod_directory(sha256).client_names().items() if address in clients}
+                    for address, name in noted_cluster_pods(sha256).client_names().items() if address in clients}

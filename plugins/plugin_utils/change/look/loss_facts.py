@@ -15,7 +15,7 @@ from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.reconcile.outlook_fields import FoundCauses, MissingService
 from ...common.cluster.listed_services import unlisted_services
 from ...common.cluster.reduce import ReducedFile
-from ...common.cluster.saved_pods import noted_pod_directory
+from ...common.cluster.saved_pods import noted_cluster_pods
 from ...common.node.exported_pods import ExportedPods
 from ...common.variables.settings import KUBE_PROXY
 from ..judge.missing_services import Witness
@@ -36,7 +36,7 @@ def add_export_facts(found: FoundCauses, settings: HostSettings, sent: _Sent, ou
                      is_followed: bool) -> None:
     """Complete what a node has found. ``sent``: the arguments of each module. A followed node ignores the export."""
     if old_pods := outlook.get("before", {}).get(FLOATING_IPS, {}).values():
-        exported = noted_pod_directory(sent.get("floating_ip", {}).get("cluster_sha256") or "").names_by_address()
+        exported = noted_cluster_pods(sent.get("floating_ip", {}).get("cluster_sha256") or "").names_by_address()
         found["exported_pods"] = [address for address in old_pods if address in exported]
     if is_followed or "service_losses" not in found:
         return
@@ -53,7 +53,7 @@ def add_export_facts(found: FoundCauses, settings: HostSettings, sent: _Sent, ou
 
 def _unexported(missing: Mapping[str, MissingService], file: ReducedFile) -> list[str]:
     """Return the old endpoints whose Node has left the cluster, or that no Pod of an exported namespace has."""
-    nodes, pods = ExportedPods.in_file(file).by_node, noted_pod_directory(file.sha256)
+    nodes, pods = ExportedPods.in_file(file).by_node, noted_cluster_pods(file.sha256)
     in_use = {*pods.nodes, *pods.node_names}
     return sorted({address for name, service in missing.items() for address, node in service["endpoints"].items()
                    if (node and nodes and node not in nodes)

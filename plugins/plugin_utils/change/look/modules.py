@@ -21,8 +21,8 @@ from ....module_utils.expectations.results import (
     module_with_objects,
 )
 from ....module_utils.felix.address_names import FLOATING_IPS
-from ....module_utils.felix.floating_ips.link_answers import LINK_ANSWERS, LinkAnswer
 from ....module_utils.felix.ip_pools import read_pools
+from ....module_utils.own_table.link_answers import LINK_ANSWERS, LinkAnswer
 from ....module_utils.reconcile.context import OFFER
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.outlook_fields import FoundCauses

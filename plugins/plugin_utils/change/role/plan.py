@@ -17,7 +17,7 @@ from ansible.module_utils.common.validation import check_type_list
 from ....module_utils.cluster.file import ClusterFileError
 from ...common.cluster.pod_names import beside_snapshot, write_pod_names
 from ...common.cluster.reduce import ReducedFile
-from ...common.cluster.saved_pods import saved_pod_directory
+from ...common.cluster.saved_pods import saved_cluster_pods
 from ...common.cluster.snapshot import SnapshotFolder
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
@@ -88,7 +88,7 @@ def _shared_snapshot(clusters: Collection[str], folder: Path) -> dict[str, Any]:
     source, fields = json.loads(next(iter(clusters)))
     reduced = ReducedFile(*fields)
     snapshot = SnapshotFolder(str(folder / "snapshots")).write(Path(reduced.path).read_bytes(),
-                                                               saved_pod_directory(reduced.path))
+                                                               saved_cluster_pods(reduced.path))
     write_pod_names(beside_snapshot(snapshot.path), reduced.pod_names, snapshot.sha256)
     return {"sha256": snapshot.sha256, "path": snapshot.path, "source": source,
             "services": ClusterFacts.of(reduced).services}

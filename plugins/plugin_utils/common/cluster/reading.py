@@ -11,7 +11,7 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 
-from ....module_utils.egress.selection import pod_selectors
+from ....module_utils.pods.selection import pod_selectors
 from ..runtime.inner_action import load_action
 from ..terminal import show_warning
 from ..variables.blank_variables import blanks_in_cluster

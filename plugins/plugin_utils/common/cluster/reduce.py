@@ -20,15 +20,15 @@ from ....module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
 from ....module_utils.cluster.kinds import kinds_read, with_markers
 from ....module_utils.cluster.mistakes import find_mistakes
 from ....module_utils.cluster.reduce import compress_items, is_proxy_config, proxy_config_text, reduce_items
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import one_line
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
 from ..runtime.vault import decrypted_path
 from ..terminal import show_warning
 from .export_versions import note_versions
 from .file import no_garbage_collection
 from .pod_names import beside_snapshot, pod_names, read_pod_names, write_pod_names
-from .saved_pods import note_cluster_file, save_pod_directory, saved_pod_directory
+from .saved_pods import note_cluster_file, save_cluster_pods, saved_cluster_pods
 from .sources import find_files, load_cluster
 from .yaml_documents import parse_yaml
 
@@ -101,7 +101,7 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
         shutil.copyfile(snapshot, target)
         write_pod_names(target + _NAMES, read_pod_names(beside_snapshot(source), sha256), sha256)
         note_versions(sha256, source, ())
-        save_pod_directory(target, saved_pod_directory(source))
+        save_cluster_pods(target, saved_cluster_pods(source))
         note_cluster_file(sha256, target)
         return sha256
     log(f"nodenet: reducing {source}")
@@ -114,7 +114,7 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
     write_private(target, data)
     sha256 = hashlib.sha256(data).hexdigest()
     write_pod_names(target + _NAMES, pod_names(items), sha256)
-    save_pod_directory(target, PodDirectory.of(items))
+    save_cluster_pods(target, ClusterPods.of(items))
     note_cluster_file(sha256, target)
     note_versions(sha256, source, items)
     return sha256

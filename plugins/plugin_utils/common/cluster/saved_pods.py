@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Keeps the ``PodDirectory`` of an export beside its cluster file, which omits most Pods."""
+"""Keeps the ``ClusterPods`` of an export beside its cluster file, which omits most Pods."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ import json
 from pathlib import Path
 
 from ....module_utils.cluster.file import ClusterFileError
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ....module_utils.stored.format import NewerFormatError, StateError
-from ....module_utils.stored.formats import POD_DIRECTORY
+from ....module_utils.stored.formats import CLUSTER_PODS
 from ..files import sha256_in_name, write_private
 from ..host_notes import HostNotes
 
@@ -25,24 +25,24 @@ def index_path(cluster_file: str) -> Path:
     return path.with_name(f"pods-{sha256_in_name(cluster_file) or path.name}.json")
 
 
-def save_pod_directory(cluster_file: str, index: PodDirectory) -> None:
+def save_cluster_pods(cluster_file: str, index: ClusterPods) -> None:
     """Write the pods that were read with a cluster file. Raises ``OSError``."""
-    if index != PodDirectory():
-        write_private(str(index_path(cluster_file)), json.dumps(POD_DIRECTORY.stamp(index._asdict())).encode())
+    if index != ClusterPods():
+        write_private(str(index_path(cluster_file)), json.dumps(CLUSTER_PODS.stamp(index._asdict())).encode())
     else:
         index_path(cluster_file).unlink(missing_ok=True)
 
 
-def saved_pod_directory(cluster_file: str) -> PodDirectory:
+def saved_cluster_pods(cluster_file: str) -> ClusterPods:
     """Return them. Without a valid file, all pods are unknown. Raises ``ClusterFileError``."""
     path = index_path(cluster_file)
     try:
-        content = POD_DIRECTORY.read(json.loads(path.read_bytes()), str(path))
-        return PodDirectory(*(content[field] for field in PodDirectory._fields))
+        content = CLUSTER_PODS.read(json.loads(path.read_bytes()), str(path))
+        return ClusterPods(*(content[field] for field in ClusterPods._fields))
     except NewerFormatError as error:
         raise ClusterFileError(str(error)) from None
     except (OSError, ValueError, KeyError, StateError):
-        return PodDirectory()
+        return ClusterPods()
 
 
 def note_cluster_file(sha256: str, cluster_file: str) -> None:
@@ -50,7 +50,7 @@ def note_cluster_file(sha256: str, cluster_file: str) -> None:
     _FILES.add(sha256, cluster_file)
 
 
-def noted_pod_directory(sha256: str) -> PodDirectory:
+def noted_cluster_pods(sha256: str) -> ClusterPods:
     """Return the pods of the cluster file with a checksum. They are unknown if this run has not read it."""
     cluster_file = _FILES.get(sha256)
-    return saved_pod_directory(cluster_file) if cluster_file else PodDirectory()
+    return saved_cluster_pods(cluster_file) if cluster_file else ClusterPods()

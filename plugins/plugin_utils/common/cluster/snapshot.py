@@ -11,10 +11,10 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ....module_utils.cluster.file import ClusterFileError
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ..files import file_errors, make_report_folder, sha256_in_name, sha256_of, write_private
 from .export_versions import save_versions, versions_path
-from .saved_pods import index_path, save_pod_directory
+from .saved_pods import index_path, save_cluster_pods
 
 #: Number of snapshots that are kept.
 _KEPT = 5
@@ -45,7 +45,7 @@ class SnapshotFolder:
             raise ClusterFileError(f"dest: other users can write to {self.path} (mode {status.st_mode & 0o7777:04o}, "
                                    f"owner {status.st_uid}). Change its mode and owner, or use a new directory")
 
-    def write(self, data: bytes, pods: PodDirectory) -> Snapshot:
+    def write(self, data: bytes, pods: ClusterPods) -> Snapshot:
         """Write a snapshot, unless the same one exists, and remove old ones."""
         sha256 = hashlib.sha256(data).hexdigest()
         path = os.path.join(self.path, f"cluster-{sha256}.json.gz")
@@ -56,7 +56,7 @@ class SnapshotFolder:
             else:
                 os.utime(path)
             save_versions(path, sha256)
-            save_pod_directory(path, pods)
+            save_cluster_pods(path, pods)
             self._remove_old(path)
         return Snapshot(path, sha256, is_new)
 

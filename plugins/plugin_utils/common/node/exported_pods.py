@@ -12,19 +12,19 @@ from typing import Any, NamedTuple
 import ansible.constants as C
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ....module_utils.egress.selection import SelectedPod, selected_pods
 from ....module_utils.expectations.expectation import ALL_PODS, Expectation, as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import first_names
+from ....module_utils.pods.cluster_pods import ClusterPods
+from ....module_utils.pods.selection import SelectedPod, selected_pods
 from ..cluster.file import load_items, no_garbage_collection
 from ..cluster.reduce import ReducedFile
-from ..cluster.saved_pods import saved_pod_directory
+from ..cluster.saved_pods import saved_cluster_pods
 from ..files import once_per_run
 
 
 class ExportedPods(NamedTuple):
-    """The ``PodDirectory`` of an export, with the pods of each Node and the networks that they should be in."""
+    """The ``ClusterPods`` of an export, with the pods of each Node and the networks that they should be in."""
 
     #: ``ClusterLayout.pods_on`` for each Node.
     by_node: Mapping[str, Sequence[str]] = {}
@@ -37,7 +37,7 @@ class ExportedPods(NamedTuple):
     networks: Sequence[str] = ()
 
     @classmethod
-    def of(cls, layout: ClusterLayout, pods: PodDirectory, endpoint_names: Mapping[str, str]) -> ExportedPods:
+    def of(cls, layout: ClusterLayout, pods: ClusterPods, endpoint_names: Mapping[str, str]) -> ExportedPods:
         """``endpoint_names``: the names of endpoints by address. A snapshot of an older release has no others."""
         by_name = defaultdict(list)
         for namespace, address, _node in dict.fromkeys(layout.endpoint_addresses()):
@@ -52,7 +52,7 @@ class ExportedPods(NamedTuple):
     def in_file(cls, file: ReducedFile) -> ExportedPods:
         """Return the pods of a cluster that this run has read. Raises ``ClusterFileError``."""
         def read(_name: str) -> ExportedPods:
-            pods = saved_pod_directory(file.path)
+            pods = saved_cluster_pods(file.path)
             with no_garbage_collection():
                 return cls.of(ClusterLayout(load_items(file.path), pods.nodes), pods, file.pod_names)
 
@@ -104,7 +104,7 @@ class ExportedPods(NamedTuple):
                        f"Clients outside get replies only if their packets arrive at {other}, so set it there")
 
 
-def named_clients(expectations: Iterable[Expectation], pods: PodDirectory | str) -> dict[str, list[SelectedPod]]:
+def named_clients(expectations: Iterable[Expectation], pods: ClusterPods | str) -> dict[str, list[SelectedPod]]:
     """Return the pods of each key ``from`` that needs running ones, unless the export lacks their Pods.
 
     ``pods``: those of the export, or the path of its cluster file. Raises ``ClusterFileError``.
@@ -112,7 +112,7 @@ def named_clients(expectations: Iterable[Expectation], pods: PodDirectory | str)
     sources = sorted({entry.source for entry in expectations if entry.needs_running_pods})
     if not (sources and pods):
         return {}
-    return selected_pods(saved_pod_directory(pods) if isinstance(pods, str) else pods, sources)
+    return selected_pods(saved_cluster_pods(pods) if isinstance(pods, str) else pods, sources)
 
 
 def by_namespace(clients: Mapping[str, Sequence[SelectedPod]]) -> dict[str, list[str]]:

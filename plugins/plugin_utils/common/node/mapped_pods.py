@@ -16,9 +16,9 @@ from ansible.module_utils.common.validation import check_type_dict, check_type_l
 from ....module_utils.cluster.kinds import names_of_pods
 from ....module_utils.felix.floating_ips.named_pods import passing_name_warnings, stale_warnings
 from ....module_utils.felix.floating_ips.objects import FloatingIP, NamedMapping, named_mappings, read_mappings
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.messages import one_line, printable
-from ..cluster.saved_pods import saved_pod_directory
+from ....module_utils.pods.cluster_pods import ClusterPods
+from ..cluster.saved_pods import saved_cluster_pods
 
 
 class MappedPods:
@@ -35,8 +35,8 @@ class MappedPods:
             self._named, self._given = list(named_mappings(self._mappings, [])), read_mappings(self._mappings)[0]
 
     @cached_property
-    def _index(self) -> PodDirectory:
-        return saved_pod_directory(self._file) if self._file else PodDirectory()
+    def _index(self) -> ClusterPods:
+        return saved_cluster_pods(self._file) if self._file else ClusterPods()
 
     def arguments(self) -> dict[str, Any]:
         """Return what the module needs besides its options."""

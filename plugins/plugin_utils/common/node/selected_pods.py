@@ -11,9 +11,9 @@ from typing import Any
 
 from ansible.module_utils.common.validation import check_type_dict, check_type_list
 
-from ....module_utils.egress.selection import pod_selectors, selected_pods
 from ....module_utils.messages import first_names, printable
-from ..cluster.saved_pods import saved_pod_directory
+from ....module_utils.pods.selection import pod_selectors, selected_pods
+from ..cluster.saved_pods import saved_cluster_pods
 
 
 class SelectedPods:
@@ -24,7 +24,7 @@ class SelectedPods:
         selectors: list[str] = []
         with suppress(TypeError, ValueError):
             selectors = pod_selectors(list(map(check_type_dict, check_type_list(options.get("entries") or []))))
-        self._pods = selected_pods(saved_pod_directory(cluster_file), selectors) if selectors and cluster_file else None
+        self._pods = selected_pods(saved_cluster_pods(cluster_file), selectors) if selectors and cluster_file else None
 
     def arguments(self, nodes: Sequence[str] = ()) -> dict[str, Any]:
         """Return the option ``named_pods``. ``nodes``: what the host may be called; empty if unknown."""

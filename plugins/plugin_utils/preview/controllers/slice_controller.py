@@ -11,7 +11,7 @@ from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ...common.cluster.object_key import ObjectKey
 from ..manifests.objects import ApiObject, labels_of, spec_of
 from ..manifests.store import ObjectStore, slices_by_service
@@ -36,7 +36,7 @@ _Texts = tuple[str, ...]
 class SliceController:
     """Updates the slices in a store."""
 
-    def __init__(self, store: ObjectStore, known_pods: PodDirectory, notes: list[str]) -> None:
+    def __init__(self, store: ObjectStore, known_pods: ClusterPods, notes: list[str]) -> None:
         self._store, self._known_pods, self._notes = store, known_pods, notes
         #: Replacements for the objects before the change. Slices and Pods are read at different times, so where the
         #: new slices come from the Pods, the old ones must come from the same Pods.

@@ -9,7 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ...change.judge.remarks import Remark, RemarkLevel
 from ...common.cluster.object_key import ObjectKey
 from ..controllers.endpoints import pod_addresses
@@ -36,7 +36,7 @@ class Effect(NamedTuple):
 class Controllers:
     """Updates the Pods and slices in a store."""
 
-    def __init__(self, store: ObjectStore, known_pods: PodDirectory, remarks: list[Remark], notes: list[str]) -> None:
+    def __init__(self, store: ObjectStore, known_pods: ClusterPods, remarks: list[Remark], notes: list[str]) -> None:
         self._store, self._remarks = store, remarks
         self.slices, self.new_pods = SliceController(store, known_pods, notes), NewPods(store, notes)
         self._workloads = WorkloadController(store, self.slices, self.new_pods, remarks, notes)

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from ....module_utils.cluster.kinds import kinds_read
 from ....module_utils.cluster.lenient import mapping_in, mappings_among
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import Allocator
 from ..apply.apply import claimed_values, intended_object
@@ -60,7 +60,7 @@ class _Update:
 
     def __init__(self, items: list[Any], manifests: Manifests, base: Sequence[Manifest], is_current: bool) -> None:
         self._items, self._base, self._store, self._is_current = items, base, ObjectStore(items), is_current
-        self._kinds_read, self._known_pods = kinds_read(items), PodDirectory.of(items)
+        self._kinds_read, self._known_pods = kinds_read(items), ClusterPods.of(items)
         self._controllers = Controllers(self._store, self._known_pods, [], [])
         reserved = [value for manifest in (*manifests.base, *manifests.applied) if manifest.key.kind == "Service"
                     for value in claimed_values(manifest.body)]

@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ...common.cluster.object_key import ObjectKey
 from ..controllers.ownership import Ownership, controller_of, has_owner_of_kind
 from ..controllers.pod_index import PodIndex
@@ -35,7 +35,7 @@ class _Running(NamedTuple):
 class EarlierPods:
     """The Pods in a store, whose Services must be those of the base."""
 
-    def __init__(self, store: ObjectStore, known_pods: PodDirectory, base: Sequence[Manifest]) -> None:
+    def __init__(self, store: ObjectStore, known_pods: ClusterPods, base: Sequence[Manifest]) -> None:
         self._store, self._index = store, PodIndex(store.original("Pod"))
         ownership = Ownership(store.original("Pod"), {manifest.key for manifest in base})
         self._scaled = {(manifest.key.namespace, str(value_at(manifest.body, "spec", "scaleTargetRef", "name")))

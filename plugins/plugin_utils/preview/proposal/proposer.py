@@ -14,7 +14,7 @@ from ....module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
 from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ....module_utils.cluster.kinds import CALICO_KINDS, kinds_read, markers
 from ....module_utils.cluster.lenient import value_at
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ...change.judge.remarks import Remark, RemarkLevel
 from ...common.cluster.object_key import ObjectKey
 from ..apply.allocation import Allocator
@@ -115,7 +115,7 @@ class _Proposer:
         self._notes = list(manifests.notes)
         self._edits = list(manifests.others)
         self._remarks = [*manifests.remarks, *source_remarks(manifests, self._store)]
-        self._controllers = Controllers(self._store, PodDirectory.of(items), self._remarks, self._notes)
+        self._controllers = Controllers(self._store, ClusterPods.of(items), self._remarks, self._notes)
         self._changes: list[ProposedChange] = []
         #: The file that has applied each object.
         self._files: dict[ObjectKey, str] = {}

@@ -11,10 +11,10 @@ from functools import cached_property
 from typing import Any
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from ....module_utils.felix.service_loops.objects import CIDR_LISTS, IGNORED, ServiceRanges, read_service_ranges
 from ....module_utils.felix.versions import is_at_least
 from ....module_utils.messages import join_first
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ....module_utils.trace.model.ranges import Ranges, intersect, subtract, union
 from ....module_utils.trace.model.values import network_ranges
 from ...change.judge.remarks import Remark, RemarkLevel, unknown_remark
@@ -39,7 +39,7 @@ class CalicoChanges:
     """Judges Calico's objects. The arguments are the cluster's objects without and with all manifests."""
 
     def __init__(self, before: Sequence[Any], after: Sequence[Any]) -> None:
-        self._before, self._after, self._pods = before, after, PodDirectory.of(before)
+        self._before, self._after, self._pods = before, after, ClusterPods.of(before)
 
     def remarks(self, edit: ObjectEdit) -> Iterator[Remark]:
         """Yield the remarks about one evaluated object."""

@@ -23,7 +23,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import ClusterPods
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import (
     AcceptedNames,
@@ -40,7 +40,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.outcom
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.saved_pods import (
     note_cluster_file,
-    save_pod_directory,
+    save_cluster_pods,
 )
 from fuzz.budget import sample_size
 from support.drivers.planning import changes_of
@@ -205,7 +205,7 @@ def test_a_pinned_plan_limits_what_a_name_accepts(nodes):
 
 @pytest.mark.parametrize(("kept", "place"), [("all", "absent"), ("snapshot", "unknown"), ("namespace", "unknown")])
 def test_the_pods_tell_what_the_routes_do_not(tmp_path, kept, place):
-    save_pod_directory(str(tmp_path / kept), PodDirectory.of(exported(kept)))
+    save_cluster_pods(str(tmp_path / kept), ClusterPods.of(exported(kept)))
     note_cluster_file(kept, str(tmp_path / kept))
     places = places_by_objects({"10.244.1.111": "unknown", "10.244.1.5": "here"}, "node1", [{"cluster_sha256": kept}])
     assert places == {"10.244.1.111": place, "10.244.1.5": "here"}

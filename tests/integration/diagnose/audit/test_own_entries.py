@@ -9,8 +9,8 @@ from contextlib import contextmanager
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_audit as command
-from ansible_collections.metal.nodenet.plugins.module_utils.egress.selection import pod_selectors, selected_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import ClusterPods
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.selection import pod_selectors, selected_pods
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, nftables_readiness, node_audit
 from support.drivers.audits import alarms
 from support.drivers.calico_audits import findings_in, request_for
@@ -63,7 +63,7 @@ class Site:
 
     def request(self, modules, entries=ENTRIES, **options):
         own = {"egress_nat": {"entries": entries, "named_pods": selected_pods(
-            PodDirectory.of(self.items, has_all=True), pod_selectors(entries))}, "floating_ip": {"mappings": MAPPINGS},
+            ClusterPods.of(self.items, has_all=True), pod_selectors(entries))}, "floating_ip": {"mappings": MAPPINGS},
             "kube_nat_chains": {"detect_local": {"cidrs": ["10.244.0.0/16"]}}}
         requests = [request_for(self.items, [name], **self._options, **own[name], **options) for name in modules]
         return requests[0]._replace(
@@ -134,7 +134,7 @@ def followed(agent, may_read_pods=True):
     certificates = agent.folder.parent / "pki"
     with addressed_node(agent) as own, cluster_api(agent.node, certificates) as api:
         items = list(own.objects.values())
-        named = {"named_pods": selected_pods(PodDirectory.of(items, has_all=True), ["billing/*"])}
+        named = {"named_pods": selected_pods(ClusterPods.of(items, has_all=True), ["billing/*"])}
         own.run(egress_nat, entries=[ENTRY], **named)
         request = request_for(items, ["egress_nat"], node_name="node1", state_dir=str(agent.folder), entries=[ENTRY],
                               **named)

@@ -9,7 +9,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import coverage
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.mapping_keys import PortRange
+from ansible_collections.metal.nodenet.plugins.module_utils.own_table.mapping_keys import PortRange
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, node_audit, service_loop_block
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.follow import Follower

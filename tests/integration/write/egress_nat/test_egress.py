@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.egress.pods import has_changed
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import has_changed
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat
 from support.networks.cni_node import ADDRESSES, FIRST_POD
 from support.networks.own_addresses import SOURCES, address_of, own_addresses

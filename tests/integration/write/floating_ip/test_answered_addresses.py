@@ -9,8 +9,8 @@ import json
 import threading
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.link_answers import ask_links
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.own_table.link_answers import ask_links
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from support.harness.agent import Agent
 from support.harness.fleet import Fleet

@@ -26,7 +26,7 @@ from .....module_utils.expectations.trials.records import (
 from .....module_utils.expectations.trials.sending import first_trials, later_trials
 from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from .....module_utils.sender.pods import Source
-from ....common.cluster.saved_pods import noted_pod_directory
+from ....common.cluster.saved_pods import noted_cluster_pods
 from ....common.files import write_private
 from ....common.node.exported_pods import pool_networks_in
 from ....common.node.membership import WITHOUT_NODE
@@ -204,7 +204,7 @@ def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str,
         except AnsibleError as error:
             return sender._replace(error=plain(error.message))
     if sha256 := value_at(sender.request, "options", "cluster_sha256"):
-        names = noted_pod_directory(sha256).client_names()
+        names = noted_cluster_pods(sha256).client_names()
         sender = sender._replace(pod_names={trial.source: names[trial.source] for trial in order.trials
                                             if trial.source in names})
     return sender._replace(order=order, phases=[*sender.phases, TrialPhase(phase)])

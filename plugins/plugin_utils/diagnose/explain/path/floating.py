@@ -13,11 +13,11 @@ from .....module_utils.diagnosis.frontends import FLOATING_IP
 from .....module_utils.diagnosis.intent import endpoint_of
 from .....module_utils.diagnosis.pod_network.evidence import hidden_dataplane
 from .....module_utils.felix import names
-from .....module_utils.felix.floating_ips.own_rules import keys_in
 from .....module_utils.finding import NOTE, Code
 from .....module_utils.netfilter.nftables.own_table import FIP_DNAT, FIP_SNAT, announced_in, is_own_table
 from .....module_utils.node_state.inside_pods import INSIDE_PODS
 from .....module_utils.node_state.parts.announcements import ANNOUNCEMENTS
+from .....module_utils.own_table.floating_rules import keys_in
 from .....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from .....module_utils.trace.model.describe import describe_endpoint
 from .....module_utils.trace.model.rules import DNAT, DROP

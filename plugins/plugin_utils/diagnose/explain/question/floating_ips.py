@@ -10,10 +10,10 @@ from typing import Any, NamedTuple
 
 from .....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from .....module_utils.cluster.workloads import Pod
-from .....module_utils.felix.floating_ips.mapping_keys import PortRange
 from .....module_utils.felix.floating_ips.objects import read_endpoints
-from .....module_utils.felix.floating_ips.pod_directory import PodDirectory
 from .....module_utils.kube_proxy.objects.cluster import Node
+from .....module_utils.own_table.mapping_keys import PortRange
+from .....module_utils.pods.cluster_pods import ClusterPods
 from .....module_utils.text_enum import TextEnum
 from .names import family_at
 from .pods import guess_node, objects_of, pod_at
@@ -62,7 +62,7 @@ def mappings_in_objects(address: str, items: Sequence[Any]) -> Iterator[NodeMapp
 def located_mappings(address: str, mappings: Sequence[NodeMapping], items: Sequence[Any],
                      nodes: Mapping[str, Node]) -> list[NodeMapping]:
     """Return the mappings with the address and the node of their pods."""
-    directory = PodDirectory.of(items) if any(not mapping.internal for mapping in mappings) else PodDirectory()
+    directory = ClusterPods.of(items) if any(not mapping.internal for mapping in mappings) else ClusterPods()
     owners = {internal: _node_with(internal, items, nodes)
               for internal in {mapping.internal for mapping in mappings if mapping.internal}}
     located = []

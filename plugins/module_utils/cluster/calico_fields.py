@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ..cluster.fields import FieldReader, KubernetesObject, flatten_lists
 from ..netfilter.model import IPV4
 from ..netfilter.rules.addresses import BITS, Address, Network, host_cidr, parse_address, parse_network
+from .fields import FieldReader, KubernetesObject, flatten_lists
 
 _API_VERSIONS = ("projectcalico.org/v3", "crd.projectcalico.org/v1")
 _ZEROS = "is read as {}: leading zeros are decimal"

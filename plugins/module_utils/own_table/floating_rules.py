@@ -17,13 +17,13 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 
-from ...cluster.inside import ClusterAddresses
-from ...netfilter.model import IPV4
-from ...netfilter.nftables import own_table
-from ...netfilter.nftables.model import NFT_FAMILIES, NftChain, NftSet, NftTable
-from ...netfilter.nftables.own_table import announced_in, base_chain, rules_of, set_of_addresses
+from ..cluster.inside import ClusterAddresses
+from ..netfilter.model import IPV4
+from ..netfilter.nftables import own_table
+from ..netfilter.nftables.model import NFT_FAMILIES, NftChain, NftSet, NftTable
+from ..netfilter.nftables.own_table import announced_in, base_chain, rules_of, set_of_addresses
+from .floating_ip import FloatingIP
 from .mapping_keys import MappingKeys, PortRange, joined_ports
-from .objects import FloatingIP
 
 #: Before the translations of all other programs. That of the source also comes before ``egress_nat``.
 _DNAT_PRIORITY, _SNAT_PRIORITY, _FORWARD_PRIORITY = -101, 88, -1

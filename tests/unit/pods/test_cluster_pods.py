@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.pod_directory import PodDirectory
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import ClusterPods
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node
 
 
@@ -14,7 +14,7 @@ def test_a_pod_in_the_network_of_its_node_has_addresses_but_gets_no_floating_ip(
     node = kubernetes_node("node1", addresses=[{"type": "InternalIP", "address": address} for address in addresses])
     slices = [endpoint_slice({**endpoint(address, node="node1"), "targetRef": {"kind": "Pod", "name": "agent"}})
               for address in addresses]
-    directory = PodDirectory.of([node, *slices])
+    directory = ClusterPods.of([node, *slices])
     assert directory.addresses_by_name() == {"default/agent": addresses}
     assert directory.find("default/agent").lacks("ipv4")
     assert directory.client_names()["192.0.2.11"] == "node1"

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.inside import ClusterAddresses
-from ansible_collections.metal.nodenet.plugins.module_utils.egress.pods import LocalPod, PodResolver
-from ansible_collections.metal.nodenet.plugins.module_utils.egress.selection import SelectedPod
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import LocalPod, PodResolver
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.selection import SelectedPod
 
 OLD, NEW = "10.244.1.5", "10.244.1.9"
 POD, WITHOUT_UID = (SelectedPod("billing/one", "node1", [OLD], uid) for uid in ("a", ""))

@@ -14,17 +14,17 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
-from ...cluster.inside import ClusterAddresses
-from ...cluster.lenient import mappings_among, value_at
-from ...messages import one_line
-from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.conntrack import list_flows
-from ...netfilter.kernel.neighbour_discovery import LinkAddress, who_answers
-from ...netfilter.kernel.routes import PAIRS
-from ...netfilter.rules.addresses import family_of
-from ...node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, place_towards
-from ...node_state.parts.network import NETWORK, Network
-from ...node_state.state import NodeState
+from ..cluster.inside import ClusterAddresses
+from ..cluster.lenient import mappings_among, value_at
+from ..messages import one_line
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.conntrack import list_flows
+from ..netfilter.kernel.neighbour_discovery import LinkAddress, who_answers
+from ..netfilter.kernel.routes import PAIRS
+from ..netfilter.rules.addresses import family_of
+from ..node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, place_towards
+from ..node_state.parts.network import NETWORK, Network
+from ..node_state.state import NodeState
 
 #: The key of these answers in an outlook, and among the facts of a node state.
 LINK_ANSWERS = "link_answers"

@@ -5,13 +5,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
 
-from ..cluster.kinds import MissingKindError
+from ..cluster.fields import is_name
 from ..cluster.lenient import mappings_among
-from ..felix.floating_ips.pod_directory import PodDirectory
-from .entries import ANY_POD, EgressEntry, names_pods
+from .cluster_pods import ClusterPods
+
+#: In place of a pod's name: all pods of the namespace.
+ANY_POD = "*"
 
 
 class SelectedPod(NamedTuple):
@@ -29,12 +31,18 @@ class SelectedPod(NamedTuple):
         return " ".join([self.name, self.uid, *self.addresses])
 
 
+def names_pods(source: object) -> bool:
+    """Return whether the key ``from`` is NAMESPACE/POD or NAMESPACE/*. A namespace has neither dots nor colons."""
+    namespace, _slash, pod = str(source).partition("/")
+    return is_name(namespace) and not {".", ":"} & {*namespace} and (pod == ANY_POD or is_name(pod))
+
+
 def pod_selectors(entries: object) -> list[str]:
     """Return the keys ``from`` for which the option ``entries`` needs Pods. It need not be valid."""
     return list(dict.fromkeys(str(entry["from"]) for entry in mappings_among(entries) if names_pods(entry.get("from"))))
 
 
-def selected_pods(directory: PodDirectory, selectors: Iterable[str]) -> dict[str, list[SelectedPod]]:
+def selected_pods(directory: ClusterPods, selectors: Iterable[str]) -> dict[str, list[SelectedPod]]:
     """Return the pods of each selector, which is left out if they are unknown."""
     by_namespace: dict[str, list[str]] = {}
     for name in sorted(directory.pods):
@@ -48,18 +56,3 @@ def selected_pods(directory: PodDirectory, selectors: Iterable[str]) -> dict[str
                 SelectedPod(name, pod.node, sorted(pod.addresses.values()), directory.uids.get(name, ""))
                 for name in names if (pod := directory.find(name)).addresses]
     return selected
-
-
-def pods_on_node(entries: Sequence[EgressEntry], selected: Mapping[str, Sequence[Any]], node: str,
-                 cluster: str | None) -> dict[str, list[SelectedPod]]:
-    """Return the pods of one node from the result of :func:`selected_pods`. Raises ``MissingKindError``."""
-    for entry in entries:
-        if entry.network is None and entry.source not in selected:
-            source = f"cluster: {cluster} does not show" if cluster else "without cluster, nothing shows"
-            raise MissingKindError(
-                f"{entry.place}: from: {entry.source!r}: {source} which pods these are",
-                "Export the Pods, too: kubectl get pods -A -o yaml",
-                "If the API is the source, its option kinds must contain Pod, and its user needs the verb list for "
-                "pods")
-    return {selector: [pod for pod in map(SelectedPod._make, pods) if pod.node == node]
-            for selector, pods in selected.items()}

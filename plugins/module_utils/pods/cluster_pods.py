@@ -18,14 +18,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ...cluster.conversions import as_flag
-from ...cluster.fields import KubernetesObject, ObjectError
-from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_KIND
-from ...cluster.kinds import ALL_PODS, FROM_EMPTY_LIST, kinds_read
-from ...cluster.lenient import list_or_empty, mapping_in, mappings_among, namespace_of, namespaced_name, value_at
-from ...netfilter.model import IPV4, IPV6
-from ...netfilter.rules.addresses import parse_address
-from .objects import internal_addresses
+from ..cluster.conversions import as_flag
+from ..cluster.fields import KubernetesObject, ObjectError
+from ..cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_KIND
+from ..cluster.kinds import ALL_PODS, FROM_EMPTY_LIST, kinds_read
+from ..cluster.lenient import list_or_empty, mapping_in, mappings_among, namespace_of, namespaced_name, value_at
+from ..netfilter.model import IPV4, IPV6
+from ..netfilter.rules.addresses import parse_address
+from .addresses import internal_addresses
 
 
 class PodLocation(NamedTuple):
@@ -52,7 +52,7 @@ _MANAGED_BY, _SLICE_CONTROLLER = "endpointslice.kubernetes.io/managed-by", "endp
 _RENAMING_OWNERS = {"ReplicaSet": "Deployment", "DaemonSet": "DaemonSet", "Job": "Job"}
 
 
-class PodDirectory(NamedTuple):
+class ClusterPods(NamedTuple):
     """What Pods and endpoints show. It can be stored as JSON."""
 
     #: The fields of a :class:`PodLocation` by NAMESPACE/NAME.
@@ -74,7 +74,7 @@ class PodDirectory(NamedTuple):
     uids: Mapping[str, str] = {}
 
     @classmethod
-    def of(cls, items: Iterable[Any], has_all: bool = False) -> PodDirectory:
+    def of(cls, items: Iterable[Any], has_all: bool = False) -> ClusterPods:
         """Read objects. ``has_all``: all Pods were listed. Otherwise only the objects can show that."""
         kinds = defaultdict(list)
         for item in mappings_among(list(items)):
@@ -91,7 +91,7 @@ class PodDirectory(NamedTuple):
                         uids=_uids(by_name))
         return directory if has_all or ALL_PODS in kinds[MARKER_KIND] else directory._with_endpoints(kinds)
 
-    def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> PodDirectory:
+    def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> ClusterPods:
         """Return the directory of objects that may lack some Pods."""
         namespaces = {namespace_of(pod) for pod in kinds["Pod"] if not _may_be_reduced(pod)}
         endpoints = _current_endpoints(kinds["EndpointSlice"], namespaces)

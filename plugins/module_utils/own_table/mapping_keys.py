@@ -10,8 +10,8 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ...cluster.fields import FieldReader
-from ...cluster.inside import ClusterAddresses
+from ..cluster.fields import FieldReader
+from ..cluster.inside import ClusterAddresses
 
 _port = re.compile(r"([0-9]{1,5})(?:-([0-9]{1,5}))?(?:/(tcp|udp|sctp))?").fullmatch
 
