@@ -1,7 +1,7 @@
 ---
 ancestor: null
 releases:
-  0.14.0:
+  0.15.0:
     changes:
       breaking_changes:
         - 'All (can change rules) - A NAT address that the CNI''s own masquerading
@@ -308,70 +308,9 @@ releases:
           ``nodenet_serial``, ``nodenet_plan``, and ``changes`` in ``nodenet_fail_on``
           also apply to the roles, so a strict role needs a plan. If they are meant
           only for ``plan`` or ``apply``, pass them with ``-e``. (since 0.14)
-      bugfixes:
-        - Change windows - A batch is confirmed only by connections that were opened
-          after its last write, from pods that the write affects.
-        - Change windows - After a cancelled or failed command, ``rollback`` does
-          not undo the good run before it.
-        - Change windows - Beside kube-router and k3s, a blocked range stays away
-          after a rollback or a removal.
-        - Diagnosis (verify) - An old export excuses stale rules only if no node shows
-          that the export is still right.
-        - Diagnosis (verify) - The fix of a finding never advises a write that would
-          break an expectation.
-        - Follow - The rollback of a handover keeps the present endpoints, also if
-          Services have changed since kube-proxy ended.
-        - Roles (persistence) - Healing, the restore at boot and the follower keep
-          Calico's jumps where the last run has put them.
-        - Roles (review) - A floating IP whose address keepalived has moved along
-          with its pod is accepted, although sshd listens on all addresses.
-        - Roles (review) - Beside a CNI that masquerades, the first review of a NAT
-          address traces the rules in the order in which they are written.
-      major_changes:
-        - 'Modules - A floating IP has the keys ``announce``, ``outgoing`` and ``ports``:
-          its node answers ARP or neighbour discovery, its pod leaves with it, and
-          only these ports are open.'
-        - Roles (review) - By default, a run refuses the losses of an edit and of
-          a partial or old export. It writes those that the cluster has caused.
-        - 'Roles - All roles and playbooks that write have the same protections: a
-          verdict, one node first, batches and a guard. A write that breaks an expectation,
-          or the pods'' way to DNS or the API server, is rolled back.'
-        - Roles - ``node_egress`` gives a network, a pod or a namespace its own source
-          address, also beside Felix. Reviews, rollbacks, healing, the follower, audits
-          and Molecule cover it, and the new keys of floating IPs. To remove one is
-          a loss.
-      minor_changes:
-        - Change windows - A node that has rolled back without the controller keeps
-          the reason. The next run, review or audit reports it.
-        - Diagnosis (explain) - The answer names the entry that gives a pod its source
-          address, or that closes a port.
-        - Diagnosis (verify) - An audit checks expectations, egress entries and announced
-          addresses. To check the latter, nodes send ARP requests and neighbour solicitations.
-        - General - Each directory that the collection creates for reports gets a
-          ``.gitignore``.
-        - General - The manual is shorter, and begins with a first write.
-        - Roles (review) - A run refuses to announce an address for which another
-          machine answers, and names a floating IP for which nobody does.
-        - 'Roles (review) - An expectation can have ``from: NAMESPACE/*``, and ``seen_as``
-          for the source address that the server must see.'
-        - Roles - Nodes need less CPU time, and reviews of many floating IPs, pools
-          or blocked ranges are faster.
-        - Roles - The roles can read the cluster from the API, and support ``nodenet_select``,
-          ``nodenet_current_endpoints``, ``nodenet_planned_input`` and ``nodenet_node_timeout``.
-      release_summary: Each write is judged, guarded and tried with real connections,
-        without any setting. Pods can have their own public addresses. The porting
-        guide is for all earlier versions. Begin with its steps 1 and 2, and skip
-        each step that ends with your version or an older one.
-      security_fixes:
-        - Follow - The role ``follow`` never copies the credentials of your kubeconfig
-          to a node.
-        - General - Control characters in errors and warnings are escaped, so the
-          name of a pod cannot put codes into your terminal.
-        - Roles - ``route_localnet`` is on only while the rule that protects it exists.
-          Without that rule, other hosts could reach the node's ``127.0.0.1``. The
-          finding ``open-loopback`` names such a node.
-    modules:
-      - description: Set the source address of connections that pods open
-        name: egress_nat
-        namespace: ''
-    release_date: '2027-01-05'
+      release_summary: A node finds its own pods, and a module runs if it has input.
+        The porting guide is for all earlier versions. Begin with its steps 1 and
+        2, and skip each step that ends with your version or an older one.
+    fragments:
+      - 0.15.0.yml
+    release_date: '2027-01-08'

@@ -7,6 +7,7 @@
 
 The release applies two clusters, plans a third one, and applies that under a guard which stays armed. On a second node,
 it applies the first cluster, follows the second one, and audits the third one. These files are in ``following``.
+On a third node, it writes floating IPs and egress entries, of which some name pods. These files are in ``entries``.
 """
 
 from __future__ import annotations
@@ -39,6 +40,13 @@ VARIABLES = {"node_name": "node1", "node_calico_nat": True, "node_prerequisites"
 FOLLOW_VARIABLES = {"follow_min_sync_period": 0.2, "follow_sync_period": 0.5, "follow_max_service_loss_percent": 40,
                     "follow_loss_confirmation_period": 90, "follow_conntrack_timeouts": {"udp": 45},
                     "follow_healthz_bind_address": "127.0.0.1:20256", "follow_metrics_bind_address": "127.0.0.1:20249"}
+ENTRIES = {
+    "calico_nat_floating_ip_mappings": [
+        {"external": "192.0.2.25", "endpoint": "mail/smtp-0", "announce": True, "outgoing": True},
+        {"external": "192.0.2.26", "internal": "10.244.1.26", "outgoing": True}],
+    "node_egress": [{"from": "billing/invoice-0", "address": "192.0.2.21"},
+                    {"from": "shop/*", "to": ["198.51.100.0/24"], "address": "192.0.2.22"},
+                    {"from": "10.244.1.128/25", "address": "192.0.2.23"}]}
 
 
 def objects(number):
@@ -174,6 +182,30 @@ def record_following(folder, environment):
                 nodenet_recheck_delay=2)
 
 
+def add_uplink(host):
+    """Give a node the network and the source addresses of ``ENTRIES``."""
+    host.add_interface("eth0", [f"192.0.2.{last}/24" for last in (11, 21, 22, 23)])
+
+
+def record_entries(folder, environment):
+    """Create the files of a confirmed run with ``ENTRIES`` in a folder. Return the kernel's state."""
+    content = objects(1)
+    for last, name in enumerate(("mail/smtp-0", "billing/invoice-0"), 30):
+        namespace, name = name.split("/")
+        content["items"].append({
+            "apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "node1"},
+            "metadata": {"namespace": namespace, "name": name, "uid": f"00000000-0000-4000-8000-0000000000{last}"},
+            "status": {"phase": "Running", "podIPs": [{"ip": f"10.244.1.{last}"}],
+                       "conditions": [{"type": "Ready", "status": "True"}]}})
+    with node() as host:
+        add_uplink(host)
+        fleet = site(folder, host)
+        fleet.write("cluster-3.json", content)
+        subprocess.run(["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply", "-e", json.dumps(ENTRIES)],
+                       cwd=folder, env=environment, check=True)
+        return {**kernel_state(host), "nodenet": host.exec("nft", "list", "table", "ip", "nodenet").splitlines()}
+
+
 def stored_files(folder):
     """Return the data files of a recording by their names in ``releases``."""
     return {str(path.relative_to(folder)).replace(".nodenet", "controller"): path
@@ -181,9 +213,10 @@ def stored_files(folder):
 
 
 def copy(source, target, old, new):
-    """Copy a file, and replace a path in it."""
+    """Copy a file, and replace a path in it. Printed commands get the system's Python."""
     target.parent.mkdir(parents=True, exist_ok=True)
-    target.write_bytes(source.read_bytes().replace(str(old).encode(), str(new).encode()))
+    content = source.read_bytes().replace(sys.executable.encode(), b"/usr/bin/python3")
+    target.write_bytes(content.replace(str(old).encode(), str(new).encode()))
 
 
 def unpack(recording, folder):
@@ -206,6 +239,13 @@ def main(commit):
         for name, path in files.items():
             if not name.startswith("controller/snapshots"):
                 copy(path, RELEASES / commit / "following" / name, second, FOLDER)
+        third = folder / "entries"
+        third.mkdir()
+        state = record_entries(third, environment)
+        for name, path in stored_files(third).items():
+            if name.startswith("state"):
+                copy(path, RELEASES / commit / "entries" / name, third, FOLDER)
+        (RELEASES / commit / "entries/kernel.json").write_text(json.dumps(state, indent=1) + "\n")
         states = record(folder, lambda _fleet, playbook: subprocess.run(
             ["ansible-playbook", "-i", "inventory.yml", playbook], cwd=folder, env=environment, check=True))
         for name, path in stored_files(folder).items():

@@ -21,7 +21,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file 
 from support.harness.agent import Agent
 from support.harness.commits import PREVIOUS_RELEASE, cached_collections, run_release
 from support.harness.node import node
-from upgrade.record import RELEASES, kernel_state, objects, site, unpack
+from upgrade.record import RELEASES, add_uplink, kernel_state, objects, site, unpack
 
 ALL = sorted(path.name for path in RELEASES.iterdir())
 FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
@@ -199,6 +199,18 @@ def test_a_snapshot_of_a_release_leaves_the_tables_calico(old):
     assert "nat-cali-nat-outgoing" in old.node.exec("nft", "list", "table", "ip", "calico")
 
 
+@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/entries")))
+def test_entries_that_name_no_pod_return_after_a_reboot(release, tmp_path):
+    unpack(RELEASES / release / "entries", tmp_path)
+    with node() as host:
+        add_uplink(host)
+        agent = Agent(host, tmp_path)
+        agent.ok("restore")
+        assert "--to-destination 10.244.1.26" in host.save("ipv4")
+        table = host.exec("nft", "list", "table", "ip", "nodenet")
+        assert all(text in table for text in ("192.0.2.26", "10.244.1.128/25", "192.0.2.23")), table
+
+
 @pytest.mark.parametrize("release", ALL)
 def test_a_plan_opens_but_pins_no_run(release):
     folder = RELEASES / release / "controller"
@@ -254,8 +266,8 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
     ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False), ("ca1fb56", True, False),
     ("19d0fe81", True, False), ("c1f9cd1b", True, False), ("cb0dff40", True, False), ("fd690330", True, False),
     ("2c935d63", True, False), ("51e9a74a", True, False), ("eea313b5", True, False), ("f81c4ed7", True, False),
-    ("05b6b2a1", True, False), ("e9595892", True, False), ("9a0e7121", True, False), ("55fe9483", True, False)],
-    indirect=["old"])
+    ("05b6b2a1", True, False), ("e9595892", True, False), ("9a0e7121", True, False), ("55fe9483", True, False),
+    ("aa167260", True, False)], indirect=["old"])
 def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept):
     old.guard("confirmed", "run-3")
     if not remember:
