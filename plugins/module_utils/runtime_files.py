@@ -31,6 +31,12 @@ FOLLOW_STOPPED = "follow-stopped"
 FOLLOW_UNSAVED = "follow-unsaved"
 #: How often it has started without loading the cluster or ending in order.
 FOLLOW_STARTS = "follow-starts"
+#: Runs on a node without that program, while entries name pods: ``nodenet.pyz follow --pods``.
+FOLLOW_PODS = "follow-pods"
+#: The errors of the updates for pods. Either program touches this file each second.
+PODS_STATUS = "pods-status"
+#: With the name of a module: the configuration of a task that names pods, and has stored none.
+UNSTORED = "unstored-{}"
 
 _FOLDER = "/run/nodenet"
 #: A program waits up to 10 seconds for the shared locks of :func:`is_running`.
@@ -40,7 +46,7 @@ _LOCK_ATTEMPTS, _RETRY_SECONDS = 1000, 0.01
 def read_runtime_file(name: str) -> Mapping[str, Any]:
     """Return the content of a file; nothing if it does not exist or cannot be read."""
     try:
-        with open(_path_to_read(name), encoding="utf-8") as file:
+        with open(path_to_read(name), encoding="utf-8") as file:
             return RUNTIME_RECORD.read(json.load(file), file.name)
     except (OSError, ValueError, StateError):
         return {}
@@ -98,7 +104,7 @@ def has_run(name: str) -> bool:
 def is_running(name: str) -> bool:
     """Return whether a program is between begin and end of :func:`running`."""
     try:
-        handle = os.open(runtime_path(name), os.O_RDONLY)
+        handle = os.open(path_to_read(name), os.O_RDONLY)
     except OSError:
         return False
     try:
@@ -122,7 +128,7 @@ def _lock(handle: int, name: str) -> None:
     raise StateError(f"{runtime_path(name)} cannot be locked. Stop the process that has this file open")
 
 
-def _path_to_read(name: str) -> str:
+def path_to_read(name: str) -> str:
     """Return the path of a file. A process in a pod reads that of its node, unless it has written its own."""
     path = runtime_path(name)
     return path if os.path.exists(path) else node_path(path)

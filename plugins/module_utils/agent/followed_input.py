@@ -19,8 +19,8 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ..cluster.input import ClusterFile, cluster_objects, node_name_of, read_input
-from ..cluster.kinds import LOCAL_POD, markers
+from ..cluster.input import ClusterFile, cluster_objects, read_input
+from ..cluster.kinds import markers
 from ..node_state.state import NodeState
 from ..reconcile.node_rules import nftables_tables, read_node_rules
 from ..reconcile.owner import is_followed_node
@@ -34,7 +34,7 @@ from .follow.sharing import FollowerAnswer, FollowerState, ask_follower
 from .installed_agent import agent_path
 from .last_applied import Configuration, cluster_copy
 from .lock import locked
-from .own_entries import needs_nodes, needs_pods
+from .own_entries import needs_nodes
 
 #: Seconds for a follower that runs to load a very large cluster.
 _LOADING_TIME = 60.0
@@ -79,23 +79,10 @@ def as_items(objects: dict[str, list[Any]]) -> list[Any]:
 
 def may_be_followed(task: ModuleOptions) -> bool:
     """Return whether the follower could write the rules of a task."""
-    if task.has_inline_data and not (needs_pods(vars(task)) or needs_nodes(vars(task))):
+    if task.has_inline_data and not needs_nodes(vars(task)):
         return False
     has_cluster = task.state == "present" and bool(task.cluster) and task.exclusive and not task.saves
     return has_cluster and not task.is_audit and is_followed_node(StateDir(task.state_dir))
-
-
-def unfollowed_names(task: ModuleOptions, detected: ModuleOptions, followed: FollowedInput,
-                     state_dir: StateDir) -> list[str]:
-    """Return a warning if the follower of this node will not follow the pods of mappings or egress entries."""
-    has_names = may_be_followed(task) and needs_pods(vars(task))
-    is_current = LOCAL_POD in (followed.objects or {}) and not followed.warning
-    if not has_names or is_current or not getattr(detected, "enabled", True):
-        return []
-    # Few runs need an HTTP client.
-    from .follow.pod_rights import NEEDS_PODS, rights_warning
-    warning = "" if NEEDS_PODS in followed.warning else rights_warning(state_dir, node_name_of(detected.node_name))
-    return [warning] if warning else []
 
 
 def wait_for_follower(state_dir: StateDir, module: str) -> None:
@@ -146,19 +133,12 @@ def _newest_objects(state_dir: StateDir, present: Configuration, answer: Followe
     objects = objects_for(present, saved.read([present]))
     refusal = (f"{problem}, and the rules can be newer than its saved objects. So this run does not change them. "
                f"{_HOW_TO_UPDATE}")
-    if objects is None and _follows_pods(present) and answer.state == FollowerState.OUTDATED:
-        # It has never got the Pods, as without the right to list them. The rules must not keep an old address.
-        return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     if has_unsaved_objects(present):
         return FollowedInput(objects or {}, warning, refusal, is_unsaved=True)
-    if objects is None and (not saved.changed_at() or _follows_pods(present)):
+    if objects is None and not saved.changed_at():
         # The follower has never written, so the rules have the objects of an earlier run.
         return FollowedInput(warning=f"{problem}. {_CONSEQUENCE}")
     return FollowedInput(objects or _stored_objects(present), warning, refusal)
-
-
-def _follows_pods(present: Configuration) -> bool:
-    return needs_pods(present.params or {})
 
 
 def _stored_objects(present: Configuration) -> dict[str, list[Any]]:

@@ -220,11 +220,16 @@ def store(state_dir: StateDir, configuration: Configuration, guarded: bool = Fal
           cluster_file: bytes | None = None) -> None:
     """Store a configuration. Under a guard it is pending until the run is confirmed."""
     name = configuration.module + ".json"
-    if cluster_file is not None and configuration.cluster_sha256 is not None:
-        state_dir.write(cluster_file, CACHE, configuration.cluster_sha256 + CACHE_SUFFIX)
+    store_cluster_file(state_dir, configuration, cluster_file)
     if guarded:
         state_dir.write_json(configuration.to_json(), PENDING, name)
     elif configuration.params is None:
         state_dir.remove(APPLIED, name)
     else:
         state_dir.write_json(configuration.to_json(), APPLIED, name)
+
+
+def store_cluster_file(state_dir: StateDir, configuration: Configuration, cluster_file: bytes | None) -> None:
+    """Write the content that :func:`refer_to_copy` has returned."""
+    if cluster_file is not None and configuration.cluster_sha256 is not None:
+        state_dir.write(cluster_file, CACHE, configuration.cluster_sha256 + CACHE_SUFFIX)

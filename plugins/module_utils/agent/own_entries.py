@@ -12,8 +12,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..cluster.conversions import as_flag
-from ..cluster.kinds import names_of_pods
+from ..cluster.kinds import follows_pod, names_of_pods
 from ..cluster.lenient import mappings_among
+from ..reconcile.states import ModuleOptions
 
 
 def has_own_entries(params: Mapping[str, Any]) -> bool:
@@ -35,9 +36,14 @@ def has_pod_names(params: Mapping[str, Any]) -> bool:
     return bool(pod_selectors(params["entries"]))
 
 
-def needs_pods(params: Mapping[str, Any]) -> bool:
-    """Return whether rules change with the pods of the node. Also with ``internal``, only the pod's node announces."""
-    return has_pod_names(params) or _has_key(params, "announce")
+def without_named_pods(options: ModuleOptions) -> ModuleOptions:
+    """Return the options without the mappings and egress entries that name their pods."""
+    from ..pods.selection import names_pods
+
+    kept = {"mappings": lambda mapping: not follows_pod(mapping),
+            "entries": lambda entry: not names_pods(entry["from"])}
+    return options.with_detected({name: list(filter(is_kept, getattr(options, name))) for name, is_kept in kept.items()
+                                  if getattr(options, name, None)})
 
 
 def _has_key(params: Mapping[str, Any], key: str) -> bool:

@@ -55,7 +55,9 @@ class Sides(NamedTuple):
 
 def context_of(module: Module, params: ModuleOptions, node: NodeState) -> RunContext:
     """Return the context of a plan. Like an audit, a preview accepts a node that has chains in both backends."""
-    return audit_context(params, module.tables, node, PROXY_CHAINS if module.has_services else ("cali-",))
+    context = audit_context(params, module.tables, node, PROXY_CHAINS if module.has_services else ("cali-",))
+    context.has_proposed_pods = True
+    return context
 
 
 def proxy_sides(module: Module, params: ProxyParams, node: NodeState, objects: PreviewObjects) -> Sides:

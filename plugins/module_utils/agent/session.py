@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -17,6 +17,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import describe
 from ..netfilter.nftables.own_table import PREFIXES
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
+from ..pods.records import read_pod_record, write_bindings, write_pod_record
 from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
@@ -39,22 +40,29 @@ from .followed_input import (
     followed_input,
     input_for_check,
     may_be_followed,
-    unfollowed_names,
     wait_for_follower,
     with_stored_cluster,
 )
-from .healing.markers import find_markers
 from .healing.place_recorder import PlaceRecorder
 from .installed_agent import check_agent, reads_current_formats
 from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
 from .last_versions import last_stamp, older_on_node, record_stamp, source_of_entries
 from .lock import locked
+from .look_hashes import with_hashes
 from .lost_values import BlankJudge
 from .option_changes import configured_changes, given_changes, option_changes, with_observed
+from .pod_entries import (
+    POD_MODULES,
+    between_pod_updates,
+    names_pods,
+    read_rules_with_pods,
+    read_unstored,
+    write_unstored,
+)
 from .result_cache import ResultCache, is_cacheable
 from .taken_over import has_other_objects, options_before
-from .unread_objects import desired_sha256, differs_only_in_unread_objects
+from .unread_objects import differs_only_in_unread_objects
 
 #: The options with objects that change in a cluster without anybody's edit of the variables.
 _OF_CLUSTER = ("cluster", "services", "endpoint_slices", "hosts", "objects", "bgp_configuration", "named_pods")
@@ -72,11 +80,16 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
     if options.guard is not None:
         guard.check_run_id(options.guard)
     followed, has_follower = FollowedInput(), may_be_followed(params)
+    lock: Callable[[], contextlib.AbstractContextManager[object]] = partial(_lock, state_dir, options, module.name)
+    if module.name in POD_MODULES and options.check_mode:
+        read_rules_with_pods(state_dir, context.node)
+    elif module.name in POD_MODULES:
+        lock = partial(between_pod_updates, context.node, lock)
     if has_follower and options.check_mode:
         followed = input_for_check(state_dir, module.name, context.node, params.cluster_read_at)
     elif has_follower:
         wait_for_follower(state_dir, module.name)
-    with _lock(state_dir, options, module.name):
+    with lock():
         if not options.check_mode:
             finish_confirmation(state_dir)
         if has_follower and not options.check_mode:
@@ -99,6 +112,10 @@ class _Session:
     def __init__(self, module: ModuleDefinition[ModuleOptions], task: ModuleOptions, earlier: EarlierRuns,
                  state_dir: StateDir, context: RunContext, followed: FollowedInput) -> None:
         self._stored = last_configuration(state_dir, module.name, task.guard is not None)
+        #: The configuration that the rules belong to, also if no task has stored it.
+        self._in_force = self._stored
+        if self._stored.params is None and module.name in POD_MODULES:
+            self._in_force = read_unstored(state_dir, module.name)
         warnings = [followed.warning] if followed.warning else []
         self._followed = followed
         is_healed = self._stored.params is not None or task.remember
@@ -109,7 +126,6 @@ class _Session:
         if self._followed_objects is not None:
             task = with_stored_cluster(task, self._stored, state_dir)
         detection = detect_options(module, task, context, earlier, self._followed_objects)
-        context.warnings += unfollowed_names(task, detection.params, followed, state_dir)
         self._task, self._earlier = task, earlier
         self._module, self._detection, self._state_dir = module, detection, state_dir
         self._context = context.with_options(detection.run_options)
@@ -165,9 +181,9 @@ class _Session:
             # The look of a pinned run has found no change. Its result is compared with the plan.
             result = self._with_review(result)
         if not self._context.may_write:
-            result = result._replace(
-                desired_sha256=desired_sha256(self._module, self._followed_detection(), self._context))
-        return result._replace(remembered=self._remembered) if options.remember else result
+            result = with_hashes(result._replace(is_followed=self._followed_objects is not None), self._module,
+                                 self._followed_detection(), self._context, self._in_force)
+        return result._replace(remembered=self._remembered) if options.remember or self._remembered else result
 
     def _of_check(self, result: RunResult) -> RunResult:
         if self._options.state == "present":
@@ -273,7 +289,7 @@ class _Session:
             raise StateError(f"the changes were judged with the objects of {judged}, which the run would no longer "
                              "use. Nothing was written. Run it again")
         self._state_dir.check_versions()
-        if self._options.remember:
+        if self._options.remember or names_pods(self._configuration):
             check_agent(self._state_dir)
         if self._is_guarded:
             _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
@@ -329,12 +345,12 @@ class _Session:
         if options.state == "present":
             self._compare_versions(result)
             kept = self._module.kept(self._params, result.plans[0]) if result.plans else None
-            self._configuration = self._configuration._replace(kept=kept, markers=find_markers(result))
+            self._configuration = self._configuration._replace(kept=kept, markers=result.markers())
         if self._followed.warning and self._followed_objects is None and result.changed:
             self._configuration = self._configuration._replace(generation=self._stored.generation + 1)
         if self._detection.changes_entries and not options.check_mode:
             self._before_write(writes.OPTIONS)
-        self._remembered = options.remember and self._store()
+        self._remembered = self._store() if options.remember else self._keep_until_reboot()
         if not options.check_mode:
             self._record()
             if self._places and result.plans:
@@ -358,12 +374,43 @@ class _Session:
         detection, stored = self._detection, self._stored
         # Only the stored file is certain to stay in the cache.
         task = with_stored_cluster(self._task, stored, self._state_dir) if self._keeps_cluster else self._task
+        if stored.module in POD_MODULES:
+            self._record_pods()
         record_run(stored.module, detection)
         record_input(stored.module, task, detection.params)
         if self._followed_objects is None:
             record_stamp(task)
         if detection.record:
             record_entries(stored.module, detection.record(), stored.params is not None)
+
+    def _record_pods(self) -> None:
+        """Remove the runtime files about pods that the run has made obsolete."""
+        module, options = self._module.name, self._options
+        if options.remember:
+            write_unstored(self._state_dir, Configuration(module, None))
+        if options.state == "absent":
+            write_pod_record(module, {})
+            # A rollback needs the bindings of earlier entries.
+            if not (self._is_guarded or any(map(read_pod_record, POD_MODULES))):
+                write_bindings({})
+
+    def _keep_until_reboot(self) -> bool:
+        """Leave entries that name pods to the follower, except in check mode. Return True if they are new to it."""
+        module, options, old = self._module.name, self._options, self._in_force
+        if self._stored.params is not None or not (names_pods(old) or names_pods(self._configuration)):
+            return False
+        new = self._configuration if names_pods(self._configuration) else Configuration(module, None)
+        if options.state == "absent" and options.families:
+            new = old.without_families(options.families)
+        is_new = not _has_same_options(old, new)
+        if options.check_mode:
+            return is_new
+        if is_new:
+            self._before_write(writes.RULES)
+        new, cluster_file = last_applied.refer_to_copy(self._state_dir, new)
+        last_applied.store_cluster_file(self._state_dir, new, cluster_file)
+        write_unstored(self._state_dir, new)
+        return is_new
 
     def _store(self) -> bool:
         """Store the last-applied configuration, except in check mode. Return True if it differs from the stored one."""
@@ -377,7 +424,9 @@ class _Session:
             self._keeps_cluster = True
             return False
         if not options.check_mode:
-            self._before_write(writes.OBJECTS if _has_same_options(self._stored, configuration) else writes.OPTIONS)
+            # The follower can write the rules for other entries before the run is rolled back.
+            kind = writes.RULES if names_pods(self._in_force) or names_pods(configuration) else writes.OPTIONS
+            self._before_write(writes.OBJECTS if _has_same_options(self._stored, configuration) else kind)
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
 

@@ -10,12 +10,8 @@ configuration with the older file, from which healing and a rollback get the sam
 
 from __future__ import annotations
 
-import hashlib
-import json
-
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, ModuleDefinition
-from ..reconcile.run import desired_texts
 from ..reconcile.states import ModuleOptions
 from ..state_dir import StateDir
 from . import last_applied
@@ -54,13 +50,3 @@ def _with_objects_of(new: Configuration, stored: Configuration) -> Configuration
     if pods := (stored.params or {}).get("named_pods"):
         params["named_pods"] = pods
     return new._replace(params=params)
-
-
-def desired_sha256(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions],
-                   context: RunContext) -> str:
-    """Return a hash of the desired state of a module with entries; an empty text for any other run."""
-    params = detection.params
-    if module.has_services or not params.INPUTS or params.state != "present":
-        return ""
-    texts = desired_texts(module, params, detection.objects, context.node, context.families())
-    return hashlib.sha256(json.dumps(texts, sort_keys=True, default=sorted).encode()).hexdigest()

@@ -16,7 +16,7 @@ from ..cluster.unread import with_checked_kinds
 from ..diagnosis.followed_node import follower_of_services
 from ..diagnosis.networks.all_cnis import without_leftovers
 from ..diagnosis.proxy_rules import OTHER_PROXY
-from ..felix.options import CalicoOptions, FloatingIPOptions
+from ..felix.options import CalicoOptions
 from ..finding import INFO, NOTE, WARNING, Code, Finding, Message
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.detect.ipvs import detect_ipvs
@@ -38,7 +38,6 @@ from ..reconcile.states import ModuleOptions
 from .calico import below_kube_proxy, calico_context, expects_calico, old_chains, without_unused_ipv6
 from .kept_proxy import has_proxy_pod, has_proxy_rules, keeps_proxy, runs_proxy
 from .moved_addresses import without_moved_addresses
-from .moved_pods import has_working_follower, with_moved_pods
 from .services import ServiceComparison
 from .unused import with_unused_marked
 from .window import States
@@ -149,10 +148,6 @@ class Comparison(NamedTuple):
             reason = "" if earlier.params or params.takeover or self.by_default else _replaced_proxy(context)
             if not reason and (found := detect_ipvs(params, context, earlier, self.objects)):
                 return found
-        elif isinstance(params, FloatingIPOptions) and params.named_pods and has_working_follower(context.node):
-            detected = detect_options(self.module, replace(params, mappings=[]), context, earlier, self.objects).params
-            if isinstance(detected, FloatingIPOptions):
-                params = with_moved_pods(replace(params, node_name=detected.node_name), detected, context)
         return Detection(params, not_compared=reason) if reason else detect_options(
             self.module, params, context, earlier, self.objects)
 

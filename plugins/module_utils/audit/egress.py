@@ -9,8 +9,6 @@ The module renders the rules. This file decides which addresses each name of pod
 an address                                           its rule
 ===================================================  =========================================================
 of a selected pod that the node shows                must exist
-of a pod that only the follower knows                must exist
-of an exported pod that the follower has dropped     may be missing, because the pod is being deleted
 that another pod has                                 must not exist
 that no pod has                                      may exist, because it translates nothing
 ===================================================  =========================================================
@@ -20,15 +18,14 @@ Saved files do not show which pod has an address. A difference then counts only 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Sequence
 from ipaddress import ip_network
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..cluster.inside import ClusterAddresses
 from ..cluster.workloads import WORKLOADS
 from ..egress.entries import read_entries
-from ..egress.module import MissingAddressError, pods_of_selectors
+from ..egress.module import MissingAddressError, exported_pods
 from ..egress.options import EgressOptions
 from ..finding import BROKEN, Code
 from ..messages import first_names
@@ -36,9 +33,10 @@ from ..netfilter.nftables.egress_rules import EgressRule, rules_in
 from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of
-from ..node_state.part import Part
-from ..pods.local import LOCAL_PODS, PodResolver
-from ..pods.selection import SelectedPod
+from ..pods.directory import Binding
+from ..pods.local import LOCAL_PODS
+from ..pods.lookup import directory_of
+from ..pods.selection import SelectedPod, pod_selectors
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection
 from ..reconcile.result import RunResult
@@ -52,19 +50,6 @@ EGRESS_ADDRESS_LOST = Code(
 _MOST_ADDRESSES = 4096
 
 
-class PodEvidence(NamedTuple):
-    """What a node knows about the pods of entries besides the objects of the audit."""
-
-    #: See ``PodResolver``.
-    bindings: Mapping[str, int] = {}
-    #: The result of ``selected_pods`` for the objects of a follower that watches the Pods.
-    followed: Mapping[str, Sequence[Any]] = {}
-
-
-POD_EVIDENCE: Part[PodEvidence] = Part("egress pods", "pods of egress entries", read=None, unknown=[],
-                                       from_json=lambda fields: PodEvidence(*fields))
-
-
 def compare_egress(detection: Detection[EgressOptions], context: RunContext,
                    compare: Callable[[Detection[Any]], RunResult]) -> RunResult:
     """Return the result of ``compare`` for the pods that the node has. Raises what that raises."""
@@ -73,9 +58,9 @@ def compare_egress(detection: Detection[EgressOptions], context: RunContext,
         return compare(detection)
     rules = [rule for family in context.families() for rule in rules_in(node.own_table(family))]
     sources = _Sources(options, detection.objects or (), context, rules)
-    context.has_checked_pods = True
+    context.checked_pods = sources.addresses
     try:
-        result = compare(replace(detection, params=replace(options, named_pods=sources.named_pods)))
+        result = compare(detection)
     except MissingAddressError as error:
         if node.has(LOCAL_PODS) or any(rule.is_named(error.source) for rule in rules):
             context.warnings.append(EGRESS_ADDRESS_LOST.finding(
@@ -87,7 +72,7 @@ def compare_egress(detection: Detection[EgressOptions], context: RunContext,
         return result
     if node.has(LOCAL_PODS):
         context.warnings.append(POD_MOVED.finding(
-            "pods of egress entries have ended, or are ending. Not compared", sorted(sources.uncompared)))
+            "pods of egress entries have ended. Not compared", sorted(sources.uncompared)))
         return result
     return result._replace(not_compared=(
         f"the rules and the cluster's objects disagree about the pods at {first_names(sorted(sources.uncompared))}, "
@@ -107,25 +92,21 @@ class _Sources:
                  rules: Sequence[EgressRule]) -> None:
         node = self._node = context.node
         self._rules, self._inside = rules, ClusterAddresses.of(objects, options.pod_networks)
-        self._bindings, self._followed = node.read(POD_EVIDENCE)
         #: The addresses whose rule, or its absence, is accepted without evidence.
         self.uncompared: set[str] = set()
-        #: The option of that name, with one item for all pods of a selector.
-        self.named_pods: dict[str, list[SelectedPod]] = {}
-        selected, name = pods_of_selectors(options, objects), options.node_name or ""
-        if not selected:
+        #: Those that the rules of each selector must have.
+        self.addresses: dict[str, Sequence[str]] = {}
+        selectors, exported = pod_selectors(options.entries), exported_pods(options, objects)
+        if not selectors:
             return
         local = node.read(LOCAL_PODS)
         self._taken = {address for pod in local or node.read(WORKLOADS).pods for address in pod.addresses}
         self._taken.update(node.addresses())
-        # Only a pod that no run has seen may be any pod at its address.
-        self._bound, self._new = (PodResolver(local, self._inside, self._bindings, may_bind)
-                                  for may_bind in (False, True))
+        self._directory = directory_of(node, Binding.UNSEEN)
         with_rules = _sources_with_families(options, context)
-        for selector, pods in selected.items():
-            addresses, uncompared = self._addresses_of(
-                selector, [pod for pod in map(SelectedPod._make, pods) if pod.node == name])
-            self.named_pods[selector] = [SelectedPod(selector, name, sorted(addresses), "")] if addresses else []
+        for selector in selectors:
+            addresses, uncompared = self._addresses_of(selector, exported.get(selector, ()))
+            self.addresses[selector] = sorted(addresses)
             self.uncompared.update(address for address in uncompared if (selector, family_of(address)) in with_rules)
 
     def _addresses_of(self, selector: str, exported: Sequence[SelectedPod]) -> tuple[set[str], set[str]]:
@@ -135,16 +116,9 @@ class _Sources:
             expected = {address for pod in exported for address in pod.addresses}
             accepted = written - (self._taken - expected)
             return accepted, accepted ^ expected
-        present = self._resolved(exported)
+        present = set(self._directory.addresses_of(selector, exported))
         unused = {address for address in written - present - self._taken if self._inside.has_pod(address)}
-        if selector not in self._followed:
-            return present | unused, unused
-        followed = self._resolved(map(SelectedPod._make, self._followed[selector]))
-        return followed | (present & written) | unused, present - followed - written
-
-    def _resolved(self, pods: Iterable[SelectedPod]) -> set[str]:
-        return {address for pod in pods
-                for address in (self._bound if self._bindings.get(pod.key) else self._new).addresses_of(pod)}
+        return present | unused, unused
 
     def _written(self, selector: str) -> set[str]:
         """Return the sources in the rules of a selector."""

@@ -23,13 +23,11 @@ PROXY_KINDS = ("Node", "Service", "EndpointSlice")
 CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")
 #: Each of these kinds is enough to tell the floating IPs.
 WORKLOAD_KINDS = ("Pod", "WorkloadEndpoint")
-#: The follower's name for all Pods of its node. Of the kind Pod, it keeps only those with Calico's annotation.
-LOCAL_POD = "LocalPod"
 #: The key of a marker that stands for an empty list of Pods in an export. A snapshot does not keep it.
 FROM_EMPTY_LIST = "fromEmptyList"
 #: The marker for objects whose Pods the API has listed just now.
 ALL_PODS = {"kind": MARKER_KIND, "metadata": {"name": "Pod"}, "hasAll": True}
-_MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer", LOCAL_POD)
+_MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer")
 ALLOW_EMPTY = "Set allow_empty: true if you want that"
 
 
@@ -98,8 +96,11 @@ def describe_missing(source: str, missing: Sequence[str], items: Iterable[Any] =
 
 
 def follows_pod(mapping: Mapping[str, Any]) -> bool:
-    """Return whether an entry of the option ``mappings`` names a pod instead of an address."""
-    return mapping.get("internal") is None and bool(mapping.get("endpoint"))
+    """Return whether an entry of the option ``mappings`` names a pod instead of an address.
+
+    With ``is_named``, its address is only the one that the objects of an earlier task had.
+    """
+    return bool(mapping.get("endpoint")) and (mapping.get("internal") is None or bool(mapping.get("is_named")))
 
 
 def names_of_pods(mappings: object) -> list[str]:

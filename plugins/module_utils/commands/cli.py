@@ -53,7 +53,8 @@ def _parser() -> argparse.ArgumentParser:
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("restore", help="after a reboot: roll back an unconfirmed run, and restore all rules")
     commands.add_parser("heal", help="restore all rules if some are missing; fast if none is")
-    commands.add_parser("follow", help="watch the cluster, and keep the rules up to date")
+    follow = commands.add_parser("follow", help="watch the cluster and the node's pods, and keep the rules up to date")
+    follow.add_argument("--pods", action="store_true", help="only the pods; ends when no entry names one")
     roll_back = commands.add_parser("roll-back", help="roll back a run that is not confirmed")
     roll_back.add_argument("--run", required=True, help="the run id")
     roll_back.add_argument("--deadline", type=float, metavar="TIME",
@@ -132,9 +133,9 @@ def _run(options: argparse.Namespace) -> bool:
 
         return roll_back_unattended(state_dir, options.run, log, options.deadline)
     if options.command == "follow":
-        from ..agent.follow.follow import follow
+        from ..agent.follow.follow import follow, follow_pods
 
-        follow(state_dir, log)
+        (follow_pods if options.pods else follow)(state_dir, log)
         # The threads that watch the cluster may be inside OpenSSL, and crash if it is cleaned up at the exit.
         atexit.register(os._exit, 0)
         return True
@@ -143,6 +144,9 @@ def _run(options: argparse.Namespace) -> bool:
     if options.command == "heal":
         return heal(state_dir, log)
     from ..system.boot_forwarding import restore_forwarding
+    from .pod_service import follow_pods_if_needed
 
     # The rollback of an unconfirmed run can restore the file with the sysctls, so it comes first.
-    return all([restore(state_dir, log), restore_forwarding(log)])
+    is_restored = all([restore(state_dir, log), restore_forwarding(log)])
+    follow_pods_if_needed(state_dir.path, log)
+    return is_restored

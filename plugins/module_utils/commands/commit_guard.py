@@ -29,6 +29,7 @@ from ..reconcile.failure import ReconcileError
 from ..reconcile.states import check_numbers
 from ..stored.format import StateError
 from .node_agent import AgentOptions, install
+from .pod_service import follow_pods_if_needed
 
 Result = dict[str, Any]
 Warn = Callable[[str], None]
@@ -77,7 +78,10 @@ def run(options: GuardOptions, warn: Warn) -> Result:
                          "seconds.")
     check_numbers(options.lock_timeout, options.diff_limit)
     options.directory.check_versions()
-    return _STATES[options.state](options, warn)
+    result = _STATES[options.state](options, warn)
+    if result.get("changed") and options.state != "armed" and not options.check_mode:
+        follow_pods_if_needed(options.state_dir, warn)
+    return result
 
 
 def _arm(options: GuardOptions, warn: Warn) -> Result:

@@ -5,22 +5,35 @@
 
 from __future__ import annotations
 
-import fcntl
+import math
+import os
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 from ..agent.commit_confirm.guard import configurations_in_force
 from ..agent.follow.options import read_options
 from ..agent.follow.resources import KINDS, follows_cluster
 from ..agent.follow.sharing import FollowerAnswer, FollowerState, ask_follower
+from ..agent.pod_entries import has_pod_follower, needs_follower, read_rules_with_pods
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, node_path
-from ..node_state.parts.follower import FollowerFault, FollowerHealth
+from ..node_state.parts.follower import POD_FOLLOWER, FollowerFault, FollowerHealth
 from ..node_state.state import NodeState
+from ..pods.local import SHOWS_NAMES
+from ..pods.lookup import BINDINGS
 from ..reconcile.owner import is_followed_node
-from ..runtime_files import FOLLOW_STARTS, FOLLOW_STATUS, FOLLOW_STOPPED, read_runtime_file, runtime_path
+from ..runtime_files import (
+    FOLLOW_STARTS,
+    FOLLOW_STATUS,
+    FOLLOW_STOPPED,
+    PODS_STATUS,
+    is_running,
+    path_to_read,
+    read_runtime_file,
+)
 from ..state_dir import FOLLOW, StateDir
 
 #: Seconds for which a fault must last. systemd restarts the follower after 2, and a watch after a failure takes 2.
@@ -28,6 +41,8 @@ _GRACE_TIME = 5.0
 _RETRY_SECONDS = 0.25
 #: Seconds that one update of a very large cluster can take.
 _UPDATE_TIME = 60.0
+#: Seconds between two signs of life of a service that follows only pods.
+_POD_UPDATE_TIME = 1.5
 #: One crash is no fault, if the next process works.
 _MOST_STARTS = 2
 _PROXY = KUBE_NAT_CHAINS.name
@@ -48,23 +63,13 @@ def read_follower(node: NodeState, path: str) -> FollowerHealth | None:
         # During a handover, the follower waits for the end of kube-proxy.
         return None
     if not modules:
-        return FollowerHealth(FollowerFault.IDLE if _is_running() else FollowerFault.STOPPED)
+        return FollowerHealth(FollowerFault.IDLE if is_running(FOLLOW) else FollowerFault.STOPPED)
     deadline = time.monotonic() + _GRACE_TIME
     while True:
         fault, reason = _fault(state_dir, _PROXY in modules)
         if fault == FollowerFault.NONE or time.monotonic() >= deadline or _has_stopped_long_ago(fault):
             return FollowerHealth(fault, reason, _PROXY in modules)
         time.sleep(_RETRY_SECONDS)
-
-
-def _is_running() -> bool:
-    """Return whether the follower holds its lock. Unlike ``is_running``, this also works in a pod."""
-    try:
-        with open(node_path(runtime_path(FOLLOW)), "rb") as file:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
-    return False
 
 
 def _has_stopped_long_ago(fault: FollowerFault) -> bool:
@@ -77,8 +82,8 @@ def _fault(state_dir: StateDir, replaces_proxy: bool) -> tuple[FollowerFault, st
     try:
         options = read_options(state_dir)
     except NetfilterError as error:
-        return FollowerFault.FAILING if _is_running() else FollowerFault.STOPPED, str(error)
-    if not _is_running():
+        return FollowerFault.FAILING if is_running(FOLLOW) else FollowerFault.STOPPED, str(error)
+    if not is_running(FOLLOW):
         return FollowerFault.KILLED if read_runtime_file(FOLLOW_STATUS) else FollowerFault.STOPPED, ""
     if (starts := read_runtime_file(FOLLOW_STARTS).get("count", 0)) > _MOST_STARTS:
         return FollowerFault.FAILING, f"it has started {starts} times without finishing an update"
@@ -104,3 +109,32 @@ def _why_outdated(answer: FollowerAnswer, status: Mapping[str, Any]) -> str:
     current = KINDS[_PROXY] if answer.state == FollowerState.CURRENT else ()
     return next((f"{kind}: {text}" for kind, (_since, text) in status.get("outdated", {}).items()
                  if kind not in current), "")
+
+
+def read_pods_of_entries(node: NodeState, path: str) -> None:
+    """Give a node state its pods with their rules, and the part ``POD_FOLLOWER``. Call this before any rule is read."""
+    # The comparison reports an error.
+    with suppress(NetfilterError):
+        state_dir = StateDir(node_path(path))
+        read_rules_with_pods(state_dir, node)
+        node.has(BINDINGS)
+        # On a node without names, a new pod is unknown until the next run anyway.
+        if node.read(SHOWS_NAMES) and needs_follower(state_dir):
+            deadline = time.monotonic() + _GRACE_TIME
+            while (fault := _pod_fault()) and time.monotonic() < deadline:
+                time.sleep(_RETRY_SECONDS)
+            node.facts[POD_FOLLOWER.key] = fault
+
+
+def _pod_fault() -> str:
+    if not has_pod_follower():
+        return "the service that follows the pods does not run"
+    if errors := read_runtime_file(PODS_STATUS).get("errors"):
+        return ": ".join(min(errors.items()))
+    try:
+        age = time.time() - os.path.getmtime(path_to_read(PODS_STATUS))
+    except OSError:
+        age = math.inf
+    # The follower of the cluster also updates Services, which can take long.
+    limit = _UPDATE_TIME if is_running(FOLLOW) else _POD_UPDATE_TIME
+    return "the service that follows the pods does not respond" if abs(age) > limit else ""

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
-from ..agent.healing.markers import MarkerCheck, find_markers
+from ..agent.healing.markers import MarkerCheck
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import recorded_params
 from ..expectations.reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
@@ -59,7 +59,7 @@ def flushed() -> list[str]:
     for name in MODULE_ORDER:
         if params := recorded_params(name):
             result, _context = check_again(definition_of(name), {**params, "exclusive": True}, StateDir(DEFAULT_PATH))
-            missing += check.missing(find_markers(result), name) if result.changed else []
+            missing += check.missing(result.markers(), name) if result.changed else []
     return missing
 
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from ..agent.entry_session import run_entry_session
 from ..agent.followed_input import input_for_check, may_be_followed
+from ..agent.pod_entries import POD_MODULES, read_rules_with_pods
 from ..agent.session import run_session
 from ..cluster.input import with_one_file
 from ..felix.address_names import MAPPING_KEYS, shown_entries, shown_keys
@@ -36,6 +37,9 @@ ModuleRun = tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]
 def begin_whole_run(runs: Sequence[ModuleRun]) -> WholeRun:
     """Read the node. If the follower writes its Services, read them together with the objects that they belong to."""
     node = PlannedState()
+    for definition, params in runs:
+        if definition.name in POD_MODULES:
+            read_rules_with_pods(StateDir(params["state_dir"]), node)
     for definition, params in runs:
         task = definition.options.from_params(with_one_file(params), True)
         if definition.has_services and may_be_followed(task):

@@ -14,10 +14,13 @@ from typing import Any, NamedTuple, TypedDict
 from ..agent.commit_confirm import run_notes
 from ..agent.earlier_runs import read_earlier_runs
 from ..agent.modules import MODULES
+from ..agent.own_entries import has_own_entries, has_pod_names
+from ..agent.pod_entries import POD_MODULES
 from ..audit.audit import ModuleAudit, Read, audit
 from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
 from ..audit.expected.records import TRIED, ExpectationOrder
+from ..audit.moved_pods import PODS_NOT_FOLLOWED
 from ..audit.old_export import on_own_clock
 from ..cluster.file import parse_items
 from ..cluster.input import with_inline_services
@@ -31,17 +34,16 @@ from ..finding import NOTE, Code
 from ..kube_proxy.detect.running import PROXY_ANSWERS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import node_path
-from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..node_state.from_capture import CapturedState, capture
 from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
 from ..node_state.inside_pods import read_pods
-from ..node_state.parts.follower import FOLLOWER
+from ..node_state.parts.follower import FOLLOWER, POD_FOLLOWER
 from ..node_state.parts.health_checks import ask_health_checks
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from ..state_dir import DEFAULT_PATH, StateDir
-from .follower_health import read_follower
+from .follower_health import read_follower, read_pods_of_entries
 from .privileges import lacks_net_admin
 
 #: What a copy of the node's state has besides the parts of ``node_state``.
@@ -140,17 +142,19 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
     _add_requested_parts(kernel, request)
     changes = Changes(request.snapshot, request.entries(), request.problem)
     audits: list[ModuleAudit] = []
+    notes = _own_rollbacks(request)
     for path, comparisons in by_source.items():
         nodes: list[NodeState] = [CapturedState(decompress(state)) for state in request.states] or [kernel]
         if path:
             nodes = [open_saved(path) if open_saved else SavedState(path, skips_bad_files=True)]
         for node in nodes if request.workloads else ():
             node.facts.setdefault(WORKLOADS.key, request.workloads)
+        if fault := nodes[-1].read(POD_FOLLOWER):
+            notes.append(PODS_NOT_FOLLOWED.finding(fault).to_json())
         audits += audit_with_expectations(comparisons, list(map(Read, nodes, request.starts)), changes,
                                           request.expectations, expects_changes=not request.states)
     differing = [audited for audited in audits if audited.result.changed]
     unmatched = differing[0].unmatched if len(differing) == 1 else None
-    notes = _own_rollbacks(request)
 
     def with_notes(audited: ModuleAudit) -> dict[str, Any]:
         result = audited.to_json()
@@ -177,10 +181,9 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
             from ..audit.expected.clients import note_pods
             note_pods(kernel)
         kernel.facts[FOLLOWER.key] = read_follower(kernel, state_dirs[0] if state_dirs else request.state_dir)
-        if (egress := request.modules.get(EGRESS_MODULE)) and not egress["saves"]:
-            from .egress_pods import read_egress_pods
-
-            read_egress_pods(kernel, egress)
+        if with_pods := [params for name, params in request.modules.items() if name in POD_MODULES
+                         and not params["saves"] and (has_pod_names(params) or has_own_entries(params))]:
+            read_pods_of_entries(kernel, with_pods[0]["state_dir"])
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
     if request.health_ports:

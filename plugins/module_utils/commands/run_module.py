@@ -17,6 +17,7 @@ from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.entry_session import run_entry_session
 from ..agent.last_applied import has_configuration
+from ..agent.pod_entries import POD_MODULES
 from ..agent.session import run_session
 from ..blanks import is_blank, read_blanks
 from ..cluster.fields import ObjectError
@@ -46,6 +47,7 @@ from ..trace.model.limits import MOST_DESTINATIONS
 from .internal_options import unpacked
 from .last_rules import offer_last_rules
 from .module_exit import WARNINGS, exit_with, outcome_of
+from .pod_service import follow_pods_if_needed
 from .rule_modules import definition_of
 
 if TYPE_CHECKING:
@@ -103,7 +105,11 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
     def run() -> dict[str, Any]:
         params = unpacked(module.params, definition.options.argument_spec())
         params["remember"] = params["remember"] or _updates_stored(definition.name, params)
-        return _run(definition, params, module.check_mode, warnings)
+        result = _run(definition, params, module.check_mode, warnings)
+        writes = params["state"] in ("present", "absent") and not (module.check_mode or params["saves"])
+        if writes and definition.name in POD_MODULES:
+            follow_pods_if_needed(params["state_dir"], warnings.append)
+        return result
 
     exit_with(module, run, **{WARNINGS: warnings})
 

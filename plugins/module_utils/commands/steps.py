@@ -23,6 +23,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER, has_configuration
+from ..agent.pod_entries import POD_MODULES
 from ..finding import text_of
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
@@ -39,6 +40,7 @@ from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, PlannedRun, plan
 from .missing_input import has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .noted_runs import note_run, read_noted_runs
+from .pod_service import follow_pods_if_needed
 from .rule_modules import definition_of, mode_after
 from .run_module import ORIGINS, OpenResult, module_result, validated_run
 from .service_writer import note_writer_change
@@ -67,6 +69,8 @@ def main() -> None:
         run.look(steps)
         run.find_cut_bridges(steps)
         _warn_about_left_egress(steps, run.results)
+    if not (module.check_mode or run.checked):
+        _follow_pods(steps, run.results)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
@@ -107,6 +111,15 @@ def _warn_about_left_egress(steps: Sequence[_Step], results: Mapping[str, _Resul
             results[modules[0]["name"]].setdefault(WARNINGS, []).append(
                 f"this node keeps its entries of {EGRESS_MODULE}, but this run does not compare them. If you have "
                 "deleted node_egress to remove them, set node_egress: []")
+
+
+def _follow_pods(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:
+    """Start the service for the entries that a real run has written, or has found in place."""
+    for step in (step for step in steps if step["module"] in POD_MODULES and not step["options"].get("saves")):
+        if not results.get(step["name"], _FAILED).get("failed"):
+            follow_pods_if_needed(step["options"].get("state_dir") or DEFAULT_PATH,
+                                  results[step["name"]].setdefault(WARNINGS, []).append)
+            return
 
 
 def _other_guard(steps: Sequence[_Step]) -> _Result:

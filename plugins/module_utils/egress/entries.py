@@ -71,7 +71,7 @@ def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any]) -> Egress
 
 def _read_source(item: FieldReader, source: str) -> Network:
     if not {".", ":"} & {*source.partition("/")[0]}:
-        raise item.error("from", source, "is not a network, NAMESPACE/POD or NAMESPACE/*")
+        raise item.error("from", source, "is not a network or NAMESPACE/POD, which can end with *")
     return read_network(item, "from", source, or_address=True)
 
 

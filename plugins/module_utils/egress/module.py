@@ -10,11 +10,8 @@ from typing import Any
 
 from ..cluster.input import cluster_objects, node_name_of
 from ..cluster.inside import ClusterAddresses, unknown_pods_error
-from ..cluster.kinds import MissingKindError
 from ..cluster.own_node import find_own_node
 from ..felix.address_names import address_names
-from ..felix.floating_ips.named_pods import followed_pods
-from ..messages import first_names
 from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.model import DesiredState
 from ..netfilter.nftables.egress_rules import KEEP, EgressRule, render_part, rules_in
@@ -24,7 +21,8 @@ from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.addresses import ADDRESSES
 from ..pods.cluster_pods import ClusterPods
-from ..pods.local import LOCAL_PODS, RECORD, PodResolver, new_record, read_bindings
+from ..pods.local import LOCAL_PODS
+from ..pods.lookup import PodLookup, describe_gone, unknown_pods
 from ..pods.selection import SelectedPod, pod_selectors, selected_pods
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane
@@ -47,17 +45,15 @@ class MissingAddressError(ValueError):
 class _NodeEntries:
     """The entries on one node. Raises ``ValueError`` and ``NetfilterError``."""
 
-    def __init__(self, options: EgressOptions, objects: Sequence[Any] | None, context: RunContext) -> None:
+    def __init__(self, options: EgressOptions, objects: Sequence[Any] | None, context: RunContext,
+                 pods: PodLookup) -> None:
         self.warnings: list[str] = []
         self._context, self._node = context, context.node
         self._entries = read_entries(options.entries or (), self.warnings)
         objects = cluster_objects(options, objects, self.warnings) or ()
         self._inside = ClusterAddresses.of(objects, options.pod_networks)
-        self._selected = pods_on_node(self._entries, pods_of_selectors(options, objects),
-                                      node_name_of(options.node_name), options.cluster)
-        self._pods = {pod.key: pod for pods in self._selected.values() for pod in pods}
-        self._bindings = read_bindings() if self._node.is_live else {}
-        self._sources = self._resolve()
+        self._sources = self._look_up(options, exported_pods(options, objects), pods)
+        pods.note_own_addresses([entry.address for entry in self._entries if entry.address != KEEP])
         self._rules: dict[str, list[EgressRule]] = {}
         families = options.families or self._node.families()
         context.node.facts[LISTED_EGRESS] = addresses_by_name(self._entries, families)
@@ -71,25 +67,23 @@ class _NodeEntries:
         """Return the module's part of the table."""
         return render_part(family, self._rules.get(family, ()), *self._inside.in_family(family))
 
-    def record(self) -> dict[str, Any]:
-        """Return for healing on which pods and addresses the rules depend."""
-        addresses = {entry.address: self._has(entry.address) for entry in self._entries if entry.address != KEEP}
-        return new_record(self._sources, self._pods.values(), self._bindings, self._inside, addresses)
-
-    def _resolve(self) -> dict[str, Sequence[str]]:
-        if not (self._pods and self._node.is_live) or self._context.has_checked_pods:
-            return {key: pod.addresses for key, pod in self._pods.items()}
-        resolver = PodResolver(self._node.read(LOCAL_PODS), self._inside, self._bindings,
-                               self._context.has_current_objects)
-        sources: dict[str, Sequence[str]] = {key: resolver.addresses_of(pod) for key, pod in self._pods.items()}
-        self._bindings = resolver.bindings
-        if gone := [self._pods[key].name for key, addresses in sources.items() if not addresses]:
-            self.warnings.append(f"entries: this node does not have the pods {first_names(gone)} as the cluster's "
-                                 "objects show them, so they get no rule. If they run, export the Pods again")
+    def _look_up(self, options: EgressOptions, exported: Mapping[str, Sequence[SelectedPod]],
+                 pods: PodLookup) -> dict[str, Sequence[str]]:
+        """Return the addresses of each selector. Raises ``MissingKindError``."""
+        named = [entry for entry in self._entries if entry.network is None]
+        for entry in named:
+            if entry.source not in exported and pods.needs_objects:
+                raise unknown_pods(f"{entry.place}: from: {entry.source!r}", options.cluster, "which pods these are")
+        sources = {entry.source: pods.addresses_of(entry.source, exported.get(entry.source, ())) for entry in named}
+        gone = [pod.name for selector, own in exported.items() for pod in own
+                if {*pod.addresses}.isdisjoint(sources.get(selector, pod.addresses))]
+        if gone and not pods.shows_names:
+            self.warnings.append(f"entries: {describe_gone(gone)}")
         return sources
 
     def _rules_of(self, entry: EgressEntry, family: str) -> Iterator[EgressRule]:
-        sources = [entry.network.text] if entry.network else self._addresses_in(self._selected[entry.source], family)
+        sources = [entry.network.text] if entry.network else [
+            address for address in self._sources[entry.source] if family_of(address) == family]
         if not sources:
             return
         address = entry.address
@@ -101,9 +95,6 @@ class _NodeEntries:
         if entry.destinations is None:
             self._check_networks(entry, family, sources)
         yield EgressRule(entry.source, sources, entry.destinations_in(family), address)
-
-    def _addresses_in(self, pods: Sequence[SelectedPod], family: str) -> list[str]:
-        return [address for pod in pods for address in self._sources[pod.key] if family_of(address) == family]
 
     def _has(self, address: str) -> bool:
         """Return False only if the node is known to lack an address."""
@@ -130,29 +121,14 @@ class _NodeEntries:
             self._refuse(unknown_pods_error(entry.place, family, sources[0]))
 
 
-def pods_on_node(entries: Sequence[EgressEntry], selected: Mapping[str, Sequence[Any]], node: str,
-                 cluster: str | None) -> dict[str, list[SelectedPod]]:
-    """Return the pods of one node from the result of :func:`selected_pods`. Raises ``MissingKindError``."""
-    for entry in entries:
-        if entry.network is None and entry.source not in selected:
-            source = f"cluster: {cluster} does not show" if cluster else "without cluster, nothing shows"
-            raise MissingKindError(
-                f"{entry.place}: from: {entry.source!r}: {source} which pods these are",
-                "Export the Pods, too: kubectl get pods -A -o yaml",
-                "If the API is the source, its option kinds must contain Pod, and its user needs the verb list for "
-                "pods")
+def exported_pods(options: EgressOptions, objects: Sequence[Any]) -> dict[str, list[SelectedPod]]:
+    """Return the pods that the objects have on this node, by selector. One whose pods they lack is left out."""
+    selectors, node = pod_selectors(options.entries), node_name_of(options.node_name)
+    selected: Mapping[str, Sequence[Any]] = options.named_pods or {}
+    if options.named_pods is None and selectors:
+        selected = selected_pods(ClusterPods.of(objects), selectors)
     return {selector: [pod for pod in map(SelectedPod._make, pods) if pod.node == node]
             for selector, pods in selected.items()}
-
-
-def pods_of_selectors(options: EgressOptions, objects: Sequence[Any]) -> Mapping[str, Sequence[Any]]:
-    """Return the result of ``selected_pods``, from the follower, the controller or the objects."""
-    selectors, followed = pod_selectors(options.entries), followed_pods(objects)
-    if not selectors:
-        return {}
-    if followed is None and options.named_pods is not None:
-        return options.named_pods
-    return selected_pods(followed or ClusterPods.of(objects), selectors)
 
 
 def stale_flows(family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:
@@ -173,13 +149,13 @@ def _sources_by_address(table: NftTable | None) -> dict[str, set[str]]:
 
 
 def _build(options: EgressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
+    pods = PodLookup(EGRESS_MODULE, context)
+    context.finish = pods.finish
     if not options.has_desired_state:
         context.node.facts[LISTED_EGRESS] = {}
-        return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, (), stale_flows, (RECORD, {}),
-                                 address_names=address_names)
-    entries = _NodeEntries(options, objects, context)
-    return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, stale_flows, (RECORD, entries.record()),
-                             address_names=address_names)
+        return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, (), stale_flows, address_names=address_names)
+    entries = _NodeEntries(options, objects, context, pods)
+    return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, stale_flows, address_names=address_names)
 
 
 def _detect(options: EgressOptions, context: RunContext, _earlier: EarlierRuns,

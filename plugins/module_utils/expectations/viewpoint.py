@@ -9,14 +9,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from ipaddress import ip_interface
 
-from ..cluster.inside import ClusterAddresses
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import OVERLAYS
 from ..netfilter.model import FAMILIES
 from ..node_state.local_pods import absent_pods
 from ..node_state.parts.network import Network
 from ..node_state.state import NodeState
-from ..pods.local import LOCAL_PODS, PodResolver, read_bindings
+from ..pods.directory import Binding
+from ..pods.local import LOCAL_PODS
+from ..pods.lookup import directory_of
 from ..pods.selection import SelectedPod
 from ..reconcile.family_rules import outer_links
 from ..trace.compare.frontends import has_proxy_rules, node_port_addresses
@@ -62,9 +63,10 @@ def with_ended_pods(view: Viewpoint, node: NodeState, request: ExpectationReques
         return view
     addresses = {address for pod in own for address in pod.addresses}
     with suppress(NetfilterError):
-        if node.is_live and (visible := node.read(LOCAL_PODS)):
-            resolver = PodResolver(visible, ClusterAddresses(), read_bindings(), may_bind=True)
-            return view._replace(ended_pods=addresses.difference(*map(resolver.addresses_of, own)))
+        if node.is_live and node.read(LOCAL_PODS):
+            directory = directory_of(node, Binding.WITHOUT_UID)
+            present = (directory.addresses_of(pod.name, [pod]) for pod in own)
+            return view._replace(ended_pods=addresses.difference(*present))
     return view._replace(ended_pods={*absent_pods(node, sorted(addresses), needs_all=True)})
 
 

@@ -20,6 +20,6 @@ class FloatingIP(NamedTuple):
     endpoint: str
     #: Floating IPs of OpenStack work even if the option ``enabled`` is false.
     openstack: bool = False
-    #: Whether the internal address was looked up by the name in ``endpoint``.
+    #: Whether the internal address is that of the pod which ``endpoint`` names.
     is_named: bool = False
     keys: MappingKeys = MappingKeys()

@@ -28,6 +28,7 @@ from .timings import PhaseTimer
 if TYPE_CHECKING:
     from .dataplane import Dataplane, DataplanePlan, RunPlan
     from .definition import Task
+    from .result import RunResult
 
 #: Table and name of a chain in which kube-proxy always has rules.
 _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
@@ -76,10 +77,15 @@ class RunContext:
         #: The module's part in the collection's own table, beside its main dataplane. A module's ``build`` can set it.
         self.companion: Dataplane | None = None
         self.companion_plans: Sequence[DataplanePlan] = ()
-        #: False if the node agent has the objects of an earlier time. The follower sets it for those that it watches.
-        self.has_current_objects = applied_backends is None
-        #: True if an audit has already compared the option ``named_pods`` with the pods of the node.
-        self.has_checked_pods = False
+        #: Whether the node does not begin to announce an address for which another machine answers. A task asks that
+        #: before its write, and the follower has just seen the pod arrive.
+        self.gives_way = applied_backends is not None
+        #: The addresses that an audit expects for some selectors of pods.
+        self.checked_pods: Mapping[str, Sequence[str]] = {}
+        #: True in a preview, in which the objects say where the pods are.
+        self.has_proposed_pods = False
+        #: Returns the result of a run that has succeeded. A module's ``build`` can set it.
+        self.finish: Callable[[RunResult], RunResult] = lambda result: result
         #: The networks that have pods according to the input. A module's ``build`` can set them.
         self.pod_networks: Sequence[str] = ()
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.

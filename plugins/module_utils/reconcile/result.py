@@ -14,6 +14,7 @@ from ..finding import Finding, Message, text_of
 from ..netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ..netfilter.ipvs import join_port
 from ..netfilter.kernel.conntrack import FlowSelector
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..trace.compare.traffic import TrafficEffects, row_key
 from .dataplane import DataplanePlan, PlanSummary
 from .differences import Differences
@@ -37,6 +38,8 @@ HELD_ADDRESSES = "nodenet_held_addresses"
 OWN_SHA256 = "nodenet_own_sha256"
 #: And ``RunResult.desired_sha256``.
 DESIRED_SHA256 = "nodenet_desired_sha256"
+#: ``RunResult.named_pods`` and ``RunResult.sha256_beside_pods``.
+NAMED_PODS, SHA256_BESIDE_PODS = "nodenet_named_pods", "nodenet_sha256_beside_pods"
 #: ``RunResult.older_objects``, and ``RunResult.last_stamp``, from which the controller computes them.
 OLDER_OBJECTS, LAST_STAMP = "nodenet_older_objects", "nodenet_last_stamp"
 #: The result of :func:`edits_in`.
@@ -103,6 +106,11 @@ class RunResult(NamedTuple):
     left_to: str = ""
     #: In a look: the result of that function in ``agent/unread_objects.py``.
     desired_sha256: str = ""
+    #: For a node that shows the names of its pods, by selector: None if it has such a pod. Otherwise the name of a
+    #: similar one, which can be empty.
+    named_pods: Mapping[str, str | None] = {}
+    #: In a look at entries that name pods: identifies the changes, wherever these pods are.
+    sha256_beside_pods: str = ""
 
     @property
     def changed(self) -> bool:
@@ -115,13 +123,29 @@ class RunResult(NamedTuple):
         return {**(self.summary or PlanSummary()).counts,
                 "flows": {"added": 0, "changed": 0, "removed": self.flow_count}}
 
+    def markers(self) -> dict[str, Any]:
+        """Return the markers of the desired state, as JSON. See ``agent/healing/markers.py``.
+
+        ``rules`` is a list of markers: family, backend, table, chain, kind, and a rule or ``""``. ``sets`` tells for
+        the name of each set whether it must have members. ``nftables`` has family, table and name of chains that have
+        rules. ``nftables_sets`` has family, table and name of sets, and whether each must have elements.
+        ``announced`` has the addresses for which the node must answer.
+        """
+        markers = {"rules": [], "sets": {}, **(self.plans[0].markers() if self.plans else {})}
+        # A further plan either removes rules, or is that for the collection's own table.
+        for plan in self.plans[1:]:
+            if getattr(plan, "table_name", "") == OWN_TABLE:
+                markers.update({kind: [*markers.get(kind, ()), *own] for kind, own in plan.markers().items() if own})
+        return markers
+
     def _for_summary(self) -> dict[str, Any]:
         running = [[text_of(warning), list(warning.subject)] for warning in self.warnings
                    if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
         fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running,
                   REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts,
                   OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp, OBSTACLE: self.obstacle,
-                  DESIRED_SHA256: self.desired_sha256}
+                  DESIRED_SHA256: self.desired_sha256, NAMED_PODS: self.named_pods,
+                  SHA256_BESIDE_PODS: self.sha256_beside_pods}
         return {key: value for key, value in fields.items() if value}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:

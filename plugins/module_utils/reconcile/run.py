@@ -63,7 +63,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         result = reconcile(run_plan(plans, context), dataplane.other_programs, context,
                            before_write, lambda written: after_write(written._replace(plans=plans)),
                            context.dead_flows(plans))
-        return result._replace(plans=plans)
+        return context.finish(result._replace(plans=plans))
     finally:
         context.warnings[:] = dict.fromkeys((*dataplane.warnings, *context.warnings))
 

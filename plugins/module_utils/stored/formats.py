@@ -24,6 +24,16 @@ def _with_native_tables(old: Content) -> Content:
     return old
 
 
+def _with_pod_names(old: Content) -> Content:
+    """Return a collected node whose pods have the names that its follower knew. Version 8 has these apart."""
+    for facts in (state["facts"] for state in old["states"] if "egress pods" in state["facts"]):
+        facts["pod bindings"], followed = facts.pop("egress pods")
+        names = {uid: name for pods in followed.values() for name, _node, _addresses, uid in pods if uid}
+        for pod in facts.get("local pods", ()):
+            pod.append(names.get(pod[1], ""))
+    return old
+
+
 def _with_feature_gates(old: Content) -> Content:
     """Return a last-applied configuration with the default gates. They were not detected, so no run inherits them."""
     if old.get("module") != "kube_nat_chains" or not isinstance(old.get("params"), dict):
@@ -69,19 +79,24 @@ def _with_losses_by_host(old: Content) -> Content:
 #: Version 10 lacks the option ``strict``, and has more origins of options.
 #: Version 11 adds the module ``egress_nat``, the keys ``announce``, ``outgoing`` and ``ports`` of mappings, the option
 #: ``pod_networks``, and the markers for the table ``nodenet``. An older agent would open all ports of a mapping.
+#: Version 12 can name pods without any objects, and with ``*`` at the end. ``named_pods`` and mappings with
+#: ``is_named`` can have a UID.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
-    lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old)), dict])
+    lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old)), dict,
+    dict])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
 #: Version 6 adds ``taken_over``. With an older file, the rollback of a handover restores the endpoints of its time.
 #: Version 7 lets a member of a set end with ``nomatch``.
 #: Version 8 adds the tables ``nodenet``, which no earlier release has written, and the pods of their egress entries.
+#: Version 9 adds ``unstored``, and ``pods`` is only the list.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
     lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict,
-    lambda old: {**old, "nodenet": {"ipv4": None, "ipv6": None}, "pods": {}}])
+    lambda old: {**old, "nodenet": {"ipv4": None, "ipv6": None}, "pods": {}},
+    lambda old: {**old, "unstored": {}, "pods": old["pods"].get("record", {}).get("pods", [])}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: Only the agent that has armed a guard reads it, so it is not among ``AGENT_FORMATS``.
@@ -132,8 +147,10 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict, dic
 #: Version 12 adds ``calico`` to the pins.
 #: Version 13 has ``end_states`` instead of ``host`` in the pins, and adds ``input``.
 #: Version 14 adds ``snapshot.objects_sha256``.
+#: Version 15 adds ``beside_pods`` to the pins.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
-                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict, dict], key="plan_format")
+                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict, dict, dict],
+              key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
 #: Version 5 adds topics, such as the age of kube-proxy's rules.
@@ -165,7 +182,8 @@ WRITE_RESULT = Format("result of a write", [
 #: Version 6 adds the health of nodenet-follow. Where it is missing, it reads as unknown.
 #: Version 7 adds ``is_of_sidecar`` to the ports of pods. Where it is missing, a port is of an ordinary container.
 #: Version 8 adds the announcements, and the pods of egress entries. Where they are missing, they read as unknown.
-COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict, dict, dict])
+#: Version 9 adds the names of pods, and the status of the service that follows them.
+COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict, dict, dict, _with_pod_names])
 #: The statistic ``nodenet_review_plan``. The plan in it has its own version.
 #: Version 2 adds ``versions`` and ``snapshot.objects_sha256`` to that plan, and leaves out its verdict.
 PLAN_VALUE = Format("plan as a value", [dict])

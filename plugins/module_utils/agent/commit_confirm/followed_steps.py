@@ -1,9 +1,9 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The steps of a rollback on a followed node: the old options, with the follower's present objects.
+"""The steps of a rollback that write the old options, with the follower's present objects and the node's present pods.
 
-The rules in a snapshot have the endpoints of its time. They are restored only if these steps are not possible.
+The rules in a snapshot have the endpoints and pods of its time. They are restored only if these steps are not possible.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from typing import Any, NamedTuple
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
-from ...netfilter.nftables.own_table import FLOATING_IP_MODULE
+from ...netfilter.nftables.own_table import EGRESS_MODULE
 from ...reconcile.context import RunContext
-from ...reconcile.owner import SERVICE_MODULE
+from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...reconcile.result import RunResult
 from ...reconcile.run import run
 from ...state_dir import APPLIED, PENDING, StateDir
@@ -30,9 +30,9 @@ from ..follow.resources import follows_cluster
 from ..follow.sharing import FollowerState, ask_follower
 from ..followed_input import as_items
 from ..healing.confirmed_places import Places, keep_places, places_before
-from ..healing.markers import find_markers
 from ..last_applied import Configuration
 from ..modules import MODULES
+from ..pod_entries import names_pods
 from .guard import configurations_in_force
 from .snapshot import Snapshot
 
@@ -45,10 +45,12 @@ class FollowedStep(NamedTuple):
     """The rollback of one module. A step is false if the node already has the rules that it would write."""
 
     configuration: Configuration
-    objects: Sequence[Any]
+    objects: Sequence[Any] | None
     #: The result in check mode.
     planned: RunResult
     places: Places
+    #: See ``OwnPartStep``.
+    gives_way: bool = False
     #: The run deletes its own.
     stale_flows: Sequence[FlowSelector] = ()
     needs: Collection[str] = ()
@@ -63,7 +65,8 @@ class FollowedStep(NamedTuple):
 
     def names(self) -> list[str]:
         """Return what the step changes."""
-        return [f"options of {self.label} with the present objects"] if self else []
+        present = "pods" if self.objects is None else "objects"
+        return [f"options of {self.label} with the present {present}"] if self else []
 
     def diff(self, limit: int) -> Sequence[DiffEntry]:
         """Return the changes as a diff."""
@@ -72,7 +75,7 @@ class FollowedStep(NamedTuple):
     def carry_out(self, _notes: list[str]) -> list[str]:
         """Plan again, because an earlier step may have changed a shared chain, and write."""
         if self.planned.plans:
-            _run(self.configuration, self.objects, self.places, is_check=False)
+            _run(self.configuration, self.objects, self.places, is_check=False, gives_way=self.gives_way)
         return self.names()
 
     def describe_remaining(self) -> str:
@@ -80,20 +83,24 @@ class FollowedStep(NamedTuple):
         return f"the rules of {self.label}"
 
 
-def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str]) -> list[FollowedStep]:
-    """Return a step for each of these modules that can be rolled back with the follower's objects."""
+def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str],
+                  after_reboot: bool = False) -> list[FollowedStep]:
+    """Return a step for each of these modules that can be rolled back with the present objects or pods."""
     steps, places = [], places_before(state_dir, snapshot, modules)
     for module in modules:
-        old = snapshot.applied.get(module) or snapshot.taken_over.get(module)
+        old, objects = snapshot.configuration_of(module), None
         try:
             new = _newest_configuration(state_dir, module)
-            if old is None or not follows_cluster(old) or (new and _leaves_rules(old, new)):
+            if old is None or (new and _leaves_rules(old, new)):
                 continue
-            if (by_kind := _present_objects(state_dir, new or old)) is not None:
+            is_followed = is_followed_node(state_dir) and follows_cluster(old)
+            if is_followed and (by_kind := _present_objects(state_dir, new or old)) is not None:
+                objects = as_items(by_kind)
                 if new and follows_cluster(new):
                     old = old.with_source_of(new)
-                objects = as_items(by_kind)
-                steps.append(FollowedStep(old, objects, _run(old, objects, places, is_check=True), places))
+            if objects is not None or names_pods(old):
+                planned = _run(old, objects, places, is_check=True)
+                steps.append(FollowedStep(old, objects, planned, places, after_reboot and objects is None))
         except (NetfilterError, ValueError, KeyError):
             # The snapshot needs neither valid objects nor a configuration.
             continue
@@ -116,7 +123,7 @@ def options_after_handover(state_dir: StateDir, snapshot: Snapshot) -> Configura
             if old.params == new.params:
                 return new
         # The snapshot has the markers of the run's rules, which can be those of another mode.
-        return old._replace(markers=find_markers(_run(old, None, {}, is_check=True)))
+        return old._replace(markers=_run(old, None, {}, is_check=True).markers())
     return old
 
 
@@ -142,6 +149,9 @@ def _newest_configuration(state_dir: StateDir, module: str) -> Configuration | N
 
 def _leaves_rules(old: Configuration, new: Configuration) -> bool:
     """Return whether the new configuration has rules in a family or a backend that the old one does not look at."""
+    if old.module == EGRESS_MODULE:
+        # It has no rules in a family without pods, but looks at each that its options name.
+        return bool((old.params or {}).get("families")) and not new.families() <= {*(old.params or {})["families"]}
     backends = new.backends()
     return bool(new.families() - old.families()) or any(
         backends.get(family, backend) != backend for family, backend in old.backends().items())
@@ -165,14 +175,13 @@ def _present_objects(state_dir: StateDir, present: Configuration) -> dict[str, l
 
 
 def _run(configuration: Configuration, objects: Sequence[Any] | None, places: Places, is_check: bool,
-         diff_limit: int = 1) -> RunResult:
+         diff_limit: int = 1, gives_way: bool = False) -> RunResult:
     module = MODULES[configuration.module]
     # The caller has decided which rules stay with kube-proxy or Felix.
     options = replace(configuration.options_for_rerun(module.options), takeover=True, check_mode=is_check,
                       diff_limit=diff_limit, verify=True)
     context = RunContext(options, module.tables, applied_backends=configuration.backends())
     context.with_traffic = False
-    # Both nodes of a floating IP roll back at once, so neither gives way. Only the follower may bind pods.
-    context.has_current_objects = configuration.module == FLOATING_IP_MODULE
+    context.gives_way = gives_way
     keep_places(context.node, places)
     return run(context, partial(module.build, options, objects, context))

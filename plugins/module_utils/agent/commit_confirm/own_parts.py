@@ -13,35 +13,31 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
-from ...cluster.inside import ClusterAddresses
 from ...egress import module as egress
 from ...felix.floating_ips.chains import mappings_in, stale_flows_between
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.model import FAMILIES
-from ...netfilter.nftables.egress_rules import EgressRule, render_part, rules_in
+from ...netfilter.nftables.egress_rules import EgressRule, with_sources
 from ...netfilter.nftables.listing import parse_table
 from ...netfilter.nftables.model import NftTable
 from ...netfilter.nftables.own_table import (
     EGRESS_MODULE,
-    EGRESS_NODES,
     FIP_DNAT,
     FLOATING_IP_MODULE,
     TABLE,
     part_of,
     rules_of,
 )
-from ...netfilter.nftables.spelling import networks_in
-from ...netfilter.rules.addresses import Address, parse_address, parse_network
+from ...netfilter.rules.addresses import family_of
 from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
-from ...pods.local import RECORD, PodResolver, read_local_pods
-from ...pods.selection import SelectedPod, names_pods
+from ...pods.lookup import directory_of
+from ...pods.selection import SelectedPod, names_pods, selects
 from ...reconcile.context import RunContext
 from ...reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
 from ...reconcile.states import RunOptions
-from ...runtime_files import machine_identity, read_runtime_file
 
 #: By family; None if there is none.
 Parts = Mapping[str, "NftTable | None"]
@@ -80,7 +76,7 @@ class OwnPartStep(NamedTuple):
     def carry_out(self, notes: list[str]) -> list[str]:
         """Plan again, because the other module shares the table, and write. Raises ``NetfilterError``."""
         context = RunContext(RunOptions(families=FAMILIES), (), applied_backends={})
-        context.has_current_objects = not self.gives_way
+        context.gives_way = self.gives_way
         self.dataplane.plan(context).apply(lambda: None, [])
         notes += map(str, context.warnings)
         return self.names()
@@ -96,12 +92,6 @@ def read_own_tables(node: NodeState) -> dict[str, str | None]:
         return {family: node.table_text(family, TABLE) if node.own_table(family) else None for family in FAMILIES}
     except NetfilterError:
         return {}
-
-
-def read_pods() -> dict[str, Any]:
-    """Return the pods of the egress entries, and the boot in which their namespaces have these numbers."""
-    record = read_runtime_file(RECORD)
-    return {"record": record, "boot": machine_identity()} if record else {}
 
 
 def parts_in(texts: Mapping[str, str | None], module: str) -> Parts:
@@ -137,59 +127,30 @@ def _restricted(table: NftTable | None) -> set[str]:
     return set(mappings_in(rules_of(table, FIP_DNAT)))
 
 
-def plan_egress(node: NodeState, texts: Mapping[str, str | None], pods: Mapping[str, Any]) -> OwnPartStep:
-    """Return the step for ``egress_nat``. An entry gets back only the addresses that the same pods still have.
+def plan_egress(node: NodeState, texts: Mapping[str, str | None], pods: Sequence[Sequence[Any]]) -> OwnPartStep:
+    """Return the step for ``egress_nat``. An entry that names pods gets the addresses that they have now.
 
-    ``pods``: the result of :func:`read_pods`. Healing finds those that have another address by now.
+    ``pods``: see ``Snapshot.pods``.
     """
-    record = _with_remaining_pods(pods)
-    addresses = [parse_address(address) for own in record.get("sources", {}).values() for address in own]
-    inside = ClusterAddresses(record.get("networks", ()))
-    parts = {family: _with_sources(family, part, addresses, inside)
+    def sources_of(family: str, rule: EgressRule) -> Sequence[str]:
+        if not names_pods(rule.source_name):
+            return rule.sources
+        exported = [pod for pod in map(SelectedPod._make, pods) if selects(rule.source_name, pod.name)]
+        with suppress(NetfilterError):
+            return [address for address in directory_of(node).addresses_of(rule.source_name, exported)
+                    if family_of(address) == family]
+        return []
+
+    parts = {family: with_sources(part, partial(sources_of, family))
              for family, part in parts_in(texts, EGRESS_MODULE).items()}
-    dataplane = OwnTableDataplane(EGRESS_MODULE, parts.get, stale_flows=egress.stale_flows, record=(RECORD, record))
+    dataplane = OwnTableDataplane(EGRESS_MODULE, parts.get, stale_flows=egress.stale_flows)
     plan = dataplane.plan(_context(node))
     return OwnPartStep(dataplane, plan, plan.stale_flows() if plan else [], is_early=True)
-
-
-def _with_remaining_pods(pods: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the saved record without the sources that their pods no longer have, or of which that is unknown."""
-    record = dict(pods.get("record", {}))
-    if not record.get("pods"):
-        return record
-    if pods["boot"] != machine_identity():
-        record["bindings"] = {}
-    sources: dict[str, list[str]] = {key: [] for key in record["sources"]}
-    with suppress(NetfilterError):
-        resolver = PodResolver(read_local_pods(), ClusterAddresses(record["networks"]), record["bindings"],
-                               may_bind=False)
-        for pod in map(SelectedPod._make, record["pods"]):
-            sources[pod.key] = list(filter(record["sources"][pod.key].__contains__, resolver.addresses_of(pod)))
-    return {**record, "sources": sources}
-
-
-def _with_sources(family: str, part: NftTable | None, addresses: Sequence[Address],
-                  inside: ClusterAddresses) -> NftTable | None:
-    """Return a part in which the entries that name pods have no other sources than these addresses."""
-    rules = rules_in(part)
-    if part is None or not any(names_pods(rule.source_name) for rule in rules):
-        return part
-    remaining = [rule for rule in map(partial(_limited, addresses=addresses), rules) if rule.sources]
-    nodes = part.sets[EGRESS_NODES].elements if EGRESS_NODES in part.sets else {}
-    return render_part(family, remaining, inside.in_family(family).pods, nodes)
-
-
-def _limited(rule: EgressRule, addresses: Sequence[Address]) -> EgressRule:
-    if not names_pods(rule.source_name):
-        return rule
-    networks = list(map(parse_network, networks_in(rule.sources)))
-    return rule._replace(sources=[address.text for address in addresses
-                                  if any(network.contains(address) for network in networks)])
 
 
 def _context(node: NodeState, diff_limit: int = 1) -> RunContext:
     """Return the context of a plan that is not written. An address that cannot be announced is no error."""
     context = RunContext(RunOptions(check_mode=True, families=FAMILIES, diff_limit=diff_limit), (), node,
                          applied_backends={})
-    context.has_current_objects = True
+    context.gives_way = False
     return context

@@ -29,6 +29,7 @@ from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.programs import describe
 from ...node_state.from_kernel import KernelState
+from ...pods.records import write_pod_record
 from ...reconcile.iptables import route_localnet
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...state_dir import APPLIED, PENDING, StateDir, WriteError
@@ -39,6 +40,7 @@ from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..healing.confirmed_places import Places, note_rollback, places_before
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare
+from ..pod_entries import POD_MODULES, names_pods, write_unstored
 from . import clock, guard, history, later_changes, left_rules, old_settings, timer, writes
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
@@ -80,6 +82,8 @@ class RollbackPlan(NamedTuple):
     rules_before: list[str] | None = None
     #: The places of Calico's jumps that healing must keep afterwards.
     places: Places = {}
+    #: What the modules that can name pods have in place of a last-applied configuration afterwards.
+    unstored: Sequence[Configuration] = ()
 
     def describe(self) -> list[str]:
         """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
@@ -117,8 +121,8 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     written = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
     run = writes.read(state_dir, armed.run_id, armed.since)
     scope = RollbackScope(state_dir, run, written, takeover, is_armed=True)
-    steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope.followed()), lock_timeout,
-                   scope.lost_by_reboot() if rebooted else ())
+    lost = scope.lost_by_reboot() if rebooted else []
+    steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope, lost), lock_timeout, lost)
     # A run can replace a record without a write.
     recorded = [module for module in MODULE_ORDER if module in written or module in snapshot.records]
     kept, warnings = _left_to_follower(state_dir, snapshot, scope)
@@ -132,7 +136,8 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
                         _option_records(snapshot, scope.changeable()), list(kept.values()), not_restored,
                         [*warnings, *(scope.overridden() if any(steps) else ())], settings, scope.left_modules(),
                         scope.changeable(scope.with_rules), modules_with_rules(snapshot),
-                        places_before(state_dir, snapshot, scope.changeable(scope.with_rules), armed.run_id))
+                        places_before(state_dir, snapshot, scope.changeable(scope.with_rules), armed.run_id),
+                        _unstored(snapshot, [*written, *lost]))
 
 
 def _old_settings(state_dir: StateDir, warnings: list[str]) -> list[old_settings.OldSetting]:
@@ -161,14 +166,22 @@ def _left_to_follower(state_dir: StateDir, snapshot: Snapshot,
     return {}, idle_warnings(state_dir, snapshot.applied.get(SERVICE_MODULE), has_proxy)
 
 
-def _followed_steps(state_dir: StateDir, snapshot: Snapshot, modules: Sequence[str]) -> list[FollowedStep]:
-    """Return the steps of those modules that keep the objects of the follower."""
+def _followed_steps(state_dir: StateDir, snapshot: Snapshot, scope: RollbackScope,
+                    maybe_lost: Sequence[str] = ()) -> list[FollowedStep]:
+    """Return the steps of those modules that keep the objects of the follower, or the pods of the node."""
+    with_pods = [module for module in scope.changeable([*scope.written, *maybe_lost])
+                 if names_pods(snapshot.configuration_of(module))]
+    modules = [module for module in MODULE_ORDER if module in (*scope.followed(), *with_pods)]
     if not modules:
         return []
     # This loads the code of all modules.
     from .followed_steps import plan_followed
 
-    return plan_followed(state_dir, snapshot, modules)
+    return plan_followed(state_dir, snapshot, modules, after_reboot=bool(maybe_lost))
+
+
+def _unstored(snapshot: Snapshot, modules: Sequence[str]) -> list[Configuration]:
+    return [snapshot.unstored.get(module, Configuration(module, None)) for module in POD_MODULES if module in modules]
 
 
 def _steps(snapshot: Snapshot, scope: RollbackScope, followed: Sequence[FollowedStep], lock_timeout: int,
@@ -194,6 +207,10 @@ def _restore(state_dir: StateDir, plan: RollbackPlan, log: Log) -> list[str]:
     old_settings.restore(plan.settings, log)
     # The settings say whether it is wanted. The writer of the rules does the rest.
     route_localnet.settle()
+    for configuration in plan.unstored:
+        write_unstored(state_dir, configuration)
+        # A step that runs the module writes a new one. Without it, the follower and healing run the module.
+        write_pod_record(configuration.module, {})
     restored = [*carry_out(plan.steps, log), *_describe_settings(plan.settings)]
     with _recording(log):
         note_rollback(state_dir, plan.places)
@@ -281,7 +298,7 @@ def plan_left(state_dir: StateDir, run: history.Run, lock_timeout: int, takeover
 
 def _plan_ended_run(state_dir: StateDir, previous: Snapshot, scope: RollbackScope, lock_timeout: int) -> RollbackPlan:
     """Return what restores the rules and configurations of a run whose guard is no longer armed."""
-    followed = _followed_steps(state_dir, previous, scope.followed())
+    followed = _followed_steps(state_dir, previous, scope)
     kept, warnings = _left_to_follower(state_dir, previous, scope)
     old = {**previous.applied, **kept}
     old.update((step.label, step.configuration) for step in followed if step.label in previous.applied)
@@ -291,7 +308,8 @@ def _plan_ended_run(state_dir: StateDir, previous: Snapshot, scope: RollbackScop
     return RollbackPlan(steps, _changed_records(previous, modules), _option_records(previous, modules), configurations,
                         scope.left_rules(), [*warnings, *(scope.overridden() if any(steps) else ())], (),
                         scope.left_modules(), scope.changeable(scope.with_rules), modules_with_rules(previous),
-                        places_before(state_dir, previous, scope.changeable(scope.with_rules)))
+                        places_before(state_dir, previous, scope.changeable(scope.with_rules)),
+                        _unstored(previous, scope.written))
 
 
 def _scope_of_previous(state_dir: StateDir, takeover: bool) -> RollbackScope:

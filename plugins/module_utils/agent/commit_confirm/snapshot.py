@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...netfilter.errors import BackendError
@@ -20,7 +20,8 @@ from .. import last_applied
 from ..earlier_runs import read_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record
 from ..last_applied import Configuration
-from .own_parts import read_own_tables, read_pods
+from ..pod_entries import POD_MODULES, read_unstored
+from .own_parts import read_own_tables
 from .owned import TABLES, OwnedState
 from .parts import read_parts
 from .tables import read_tables
@@ -52,8 +53,14 @@ class Snapshot(NamedTuple):
     taken_over: Mapping[str, Configuration] = {}
     #: The text of the collection's own table by family, None if there was none. Empty if that is unknown.
     own_tables: Mapping[str, str | None] = {}
-    #: Which pods had the sources of its egress entries.
-    pods: Mapping[str, Any] = {}
+    #: The configurations of tasks that name pods, and have stored none.
+    unstored: Mapping[str, Configuration] = {}
+    #: Only without such a configuration: the fields of a ``SelectedPod`` for each pod of the egress entries.
+    pods: Sequence[Sequence[Any]] = ()
+
+    def configuration_of(self, module: str) -> Configuration | None:
+        """Return the configuration that the rules of a module belonged to; None if it is unknown."""
+        return self.applied.get(module) or self.taken_over.get(module) or self.unstored.get(module)
 
 
 def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
@@ -69,7 +76,9 @@ def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
     return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node),
                     read_parts(node), {module: read_record(module) for module in ENTRY_MODULES},
                     {module: read_option_records(module) for module in last_applied.MODULE_ORDER},
-                    own_tables=read_own_tables(node), pods=read_pods())
+                    own_tables=read_own_tables(node),
+                    unstored={module: unstored for module in POD_MODULES
+                              if (unstored := read_unstored(state_dir, module)).params is not None})
 
 
 def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
@@ -99,13 +108,14 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
                         "members": sorted(one.flagged_members), "unreadable": one.unreadable}
                  for name, one in content.sets.items()},
     } for family, content in snapshot.families.items()}
-    applied, taken_over = ({module: LAST_APPLIED.stamp(configuration.to_json())
-                            for module, configuration in configurations.items()}
-                           for configurations in (snapshot.applied, snapshot.taken_over))
+    applied, taken_over, unstored = (
+        {module: LAST_APPLIED.stamp(configuration.to_json()) for module, configuration in configurations.items()}
+        for configurations in (snapshot.applied, snapshot.taken_over, snapshot.unstored))
     state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables),
                           "calico": dict(snapshot.parts), "records": dict(snapshot.records),
                           "options": dict(snapshot.options), "taken_over": taken_over,
-                          "nodenet": dict(snapshot.own_tables), "pods": dict(snapshot.pods)}, *path)
+                          "nodenet": dict(snapshot.own_tables), "unstored": unstored, "pods": list(snapshot.pods)},
+                         *path)
 
 
 def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
@@ -120,12 +130,13 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
             {name: CurrentSet(**{**one, "members": frozenset(one["members"])})
              for name, one in content["sets"].items()},
         ) for family, content in found["families"].items()}
-        applied, taken_over = ({module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
-                                for module, content in found[key].items()} for key in ("applied", "taken_over"))
+        applied, taken_over, unstored = (
+            {module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
+             for module, content in found[key].items()} for key in ("applied", "taken_over", "unstored"))
         return Snapshot(families, applied, dict(found["nftables"]), dict(found["calico"]),
                         {module: dict(record) for module, record in found["records"].items()},
                         {module: dict(record) for module, record in found["options"].items()}, taken_over,
-                        dict(found["nodenet"]), dict(found["pods"]))
+                        dict(found["nodenet"]), unstored, list(found["pods"]))
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise StateError(f"{file} is damaged: {error!r}") from None
 

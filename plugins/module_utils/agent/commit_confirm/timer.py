@@ -86,6 +86,15 @@ def start(state_dir: StateDir, armed: ArmedGuard) -> None:
         start_detached([*argv, "--deadline", repr(armed.deadline)], state_dir.file(LOG))
 
 
+def start_service(state_dir: StateDir, unit: str, properties: Sequence[str], arguments: Sequence[str]) -> None:
+    """Start the interpreter as a timer would, and leave it running. Raises ``NetfilterError``."""
+    argv = [own_python(), *arguments]
+    if available_timer() == SYSTEMD:
+        _start_unit(unit, [f"--property={text}" for text in properties], f'exec {UNIT_LAUNCHER} "$@"\n', argv)
+    else:
+        start_detached(argv, state_dir.file(LOG))
+
+
 def run_now(state_dir: StateDir, timer: str, arguments: Sequence[str], seconds: float, python: str = "") -> str:
     """Start the agent as a timer would, wait for its end, and return its output and messages.
 

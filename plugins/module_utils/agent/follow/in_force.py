@@ -34,6 +34,10 @@ class ObjectsInForce:
         else:
             self._objects[module] = objects
 
+    def objects_of(self, module: str) -> Objects | None:
+        """Return what :meth:`note` has taken."""
+        return self._objects.get(module)
+
     def leave_to_proxy(self, module: str) -> None:
         """Note that kube-proxy writes the rules of a module, from its own objects."""
         self._sources[module] = _PROXY

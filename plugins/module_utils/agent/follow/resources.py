@@ -10,10 +10,10 @@ from functools import lru_cache
 from typing import Any
 
 from ...cluster.input import ClusterFile, node_name_of, read_input
-from ...cluster.kinds import LOCAL_POD, names_of_pods
 from ...cluster.listing import RESOURCES, Resource
+from ...reconcile.owner import SERVICE_MODULE
 from ..last_applied import Configuration, Params
-from ..own_entries import has_pod_names, needs_nodes, needs_pods
+from ..own_entries import needs_nodes
 
 #: The objects of each kind by namespace.
 Objects = Mapping[str, Mapping[str, Sequence["dict[str, Any]"]]]
@@ -22,7 +22,7 @@ Objects = Mapping[str, Mapping[str, Sequence["dict[str, Any]"]]]
 KINDS = {
     "kube_nat_chains": ("Service", "EndpointSlice", "Node", "ServiceCIDR"),
     "calico_masq": ("IPPool", "Node"),
-    "floating_ip": ("WorkloadEndpoint", "Pod", LOCAL_POD),
+    "floating_ip": ("WorkloadEndpoint", "Pod"),
     "service_loop_block": ("BGPConfiguration", "IPPool"),
     "egress_nat": (),
 }
@@ -46,7 +46,7 @@ def follows_cluster(configuration: Configuration) -> bool:
     params = configuration.params or {}
     if configuration.module not in KINDS or not params.get("cluster"):
         return False
-    return not has_inline_data(configuration) or needs_pods(params) or needs_nodes(params)
+    return not has_inline_data(configuration) or needs_nodes(params)
 
 
 def kinds_of(configuration: Configuration) -> tuple[str, ...]:
@@ -55,17 +55,6 @@ def kinds_of(configuration: Configuration) -> tuple[str, ...]:
         return ()
     of_entries = (resource.kind for resource in _for_own_entries(configuration.params))
     return tuple(dict.fromkeys((*KINDS[configuration.module], *of_entries)))
-
-
-def can_lack_pods(configuration: Configuration) -> bool:
-    """Return whether a module can follow the Nodes alone, because its options have the pods of the last run."""
-    params = configuration.params or {}
-    return needs_nodes(params) and ("named_pods" in params or not has_pod_names(params))
-
-
-def names_pods(configuration: Configuration) -> bool:
-    """Return whether a module has mappings that follow their pods."""
-    return bool(names_of_pods((configuration.params or {}).get("mappings")))
 
 
 def has_inline_data(configuration: Configuration) -> bool:
@@ -104,21 +93,16 @@ def _for_floating_ips(configuration: Configuration, node: str) -> list[Resource]
     if params.get("enabled") is False:
         # The module ignores Pods, so the node needs no right to read them.
         return []
-    return _for_own_entries(params) if has_entries else [_pods_of(node, "Pod")]
+    if has_entries:
+        return _for_own_entries(params)
+    return [RESOURCES["Pod"]._replace(field_selector=f"spec.nodeName={node}")]
 
 
 def _for_own_entries(params: Params) -> list[Resource]:
     """Return the resources for mappings and egress entries that the options list."""
-    resources = [_pods_of(node_name_of(params.get("node_name")), LOCAL_POD)] if needs_pods(params) else []
-    if needs_nodes(params):
-        resources.append(RESOURCES["Node"])
-        if "IPPool" in _kinds_in(params["cluster"]):
-            resources.append(RESOURCES["IPPool"])
-    return resources
-
-
-def _pods_of(node: str, kind: str) -> Resource:
-    return RESOURCES["Pod"]._replace(kind=kind, field_selector=f"spec.nodeName={node}")
+    if not needs_nodes(params):
+        return []
+    return [RESOURCES["Node"], *([RESOURCES["IPPool"]] if "IPPool" in _kinds_in(params["cluster"]) else [])]
 
 
 def own_node_name(configurations: Iterable[Configuration]) -> str:
@@ -176,3 +160,8 @@ def _has_workload_endpoints(params: Params) -> bool:
 
 def _read(params: Params) -> list[Any]:
     return read_input(ClusterFile(params["cluster"]), [])
+
+
+def followed_proxy(configurations: Iterable[Configuration]) -> Configuration | None:
+    """Return the configuration for the rules of Services, if it reads a cluster file."""
+    return next(filter(follows_cluster, (stored for stored in configurations if stored.module == SERVICE_MODULE)), None)

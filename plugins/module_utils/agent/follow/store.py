@@ -12,9 +12,7 @@ from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from ...cluster.kept_fields import KEPT_FIELDS
-from ...cluster.kinds import LOCAL_POD
-from ...cluster.reduce import keep_fields, reduce_item
+from ...cluster.reduce import reduce_item
 from ...cluster.watch import ListRefused
 from ...messages import short_repr
 from .resources import ESSENTIAL_KINDS, OPTIONAL_KINDS, Objects
@@ -26,8 +24,6 @@ ELIGIBLE = "nodeEligible"
 _REMOVAL_TAINT = "ToBeDeletedByClusterAutoscaler"
 #: So many lists in a row must show a large loss before it is applied.
 _CONFIRMING_LISTS = 3
-#: The UID tells a pod from the next one that gets its address.
-_LOCAL_POD_FIELDS = {**KEPT_FIELDS["Pod"], "metadata": {**KEPT_FIELDS["Pod"]["metadata"], "uid": True}}
 
 #: The address type of an EndpointSlice, and when its change was caused, in seconds since 1970.
 Trigger = tuple[str, float]
@@ -44,8 +40,8 @@ class Store:
     """All objects, in one collection per kind. Threads that watch the API change them."""
 
     def __init__(self, max_service_loss_percent: float, log: Callable[[str], None],
-                 loss_confirmation_period: float = 60) -> None:
-        self.changed = threading.Condition()
+                 loss_confirmation_period: float = 60, changed: threading.Condition | None = None) -> None:
+        self.changed = changed or threading.Condition()
         self.collections: dict[str, Collection] = {}
         self.max_service_loss_percent = max_service_loss_percent
         self.loss_confirmation_period = loss_confirmation_period
@@ -156,8 +152,6 @@ class Collection:
 
     def reduce(self, item: dict[str, Any]) -> dict[str, Any]:
         """Return the fields of an object that modules read, and the time of its change."""
-        if self._kind == LOCAL_POD:
-            return {**keep_fields(item, _LOCAL_POD_FIELDS), "kind": LOCAL_POD}
         reduced = reduce_item(item)
         metadata = item.get("metadata") or {}
         trigger = (metadata.get("annotations") or {}).get(_TRIGGER_TIME)

@@ -6,14 +6,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ...cluster.kinds import LOCAL_POD, markers
-from ...felix.floating_ips.named_pods import describe_moves
-from ...felix.options import FloatingIPOptions
+from ...cluster.input import cluster_objects
+from ...cluster.kinds import markers
 from ...finding import text_of
 from ...kube_proxy.arguments import ProxyParams
 from ...kube_proxy.module import provider_for
@@ -29,6 +28,7 @@ from ...netfilter.kernel.netlink import nft_generation
 from ...netfilter.model import IPV4
 from ...netfilter.plan.summary import describe_counts
 from ...node_state.from_kernel import KernelState
+from ...pods.local import LOCAL_PODS, LocalPod
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.iptables import route_localnet
@@ -40,9 +40,9 @@ from ...reconcile.states import ModuleOptions
 from ...state_dir import StateDir
 from ..commit_confirm import guard
 from ..healing.confirmed_places import keep_places, read_places
-from ..healing.markers import find_markers
 from ..last_applied import Configuration
 from ..modules import MODULES
+from ..pod_entries import POD_MODULES
 from .health_checks import Answers, answers_for
 from .resources import Objects, follows_cluster, kinds_of
 
@@ -61,8 +61,6 @@ class Updated(NamedTuple):
     seconds: float
     #: None for other modules than that of kube-proxy.
     health_checks: Answers | None
-    #: The markers of the rules that it has left; empty for kube-proxy.
-    markers: Mapping[str, Any]
 
 
 class ModuleUpdater:
@@ -86,8 +84,8 @@ class ModuleUpdater:
         self._cleaned_in: object = None
         self._warnings: set[str] = set()
         self._health_checks: Answers | None = None
-        #: What the running update does to floating IPs.
-        self._moves: list[str] = []
+        #: The path of the cluster file that was applied last, and its objects.
+        self._applied: tuple[str | None, Sequence[Any] | None] = None, None
 
     def is_untouched(self) -> bool:
         """Return whether nobody has changed the rules since the last update."""
@@ -98,30 +96,31 @@ class ModuleUpdater:
         self._input = None
 
     def update(self, configuration: Configuration, objects: Objects | None, compare: bool,
-               has_live_pods: bool = False) -> Updated | None:
+               pods: Sequence[LocalPod] | None = None) -> Updated | None:
         """Update the rules, if their input has changed since the last successful update. Otherwise return None.
 
         Raises ``NetfilterError`` and ``ValueError``; the rules stay as they are then.
 
         ``objects``: None for those of the cluster file that was applied last.
         ``compare``: read all rules from the kernel, instead of relying on what the last update has left.
-        ``has_live_pods``: the objects show which pods the node has now.
+        ``pods``: those of the node, if they are the reason of the update.
         """
         started = time.monotonic()
         needed = ({kind: objects[kind] for kind in kinds_of(configuration) if kind in objects}
                   if objects is not None and follows_cluster(configuration) else None)
         new_input = configuration, needed, local_addresses()
-        if not compare and self._input == new_input:
+        if not compare and pods is None and self._input == new_input:
             return None
         self._resume_localnet(compare)
         module = MODULES[self._module]
         options = configuration.options_for_rerun(module.options)
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
-        known, self._known, self._input, self._moves = self._known, None, None, []
+        known, self._known, self._input = self._known, None, None
         assumed = None if compare else known
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
-        context.has_current_objects = has_live_pods
+        if pods is not None:
+            context.node.facts[LOCAL_PODS.key], context.gives_way = pods, False
         self._keep_places(context)
         epoch = self._flow_epoch()
         if context.node is known:
@@ -141,10 +140,7 @@ class ModuleUpdater:
         self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
         self._input = new_input
         self._log_news(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
-        return Updated(_summary(done), time.monotonic() - started, self._health_checks, self._markers(done))
-
-    def _markers(self, done: RunResult) -> Mapping[str, Any]:
-        return {} if self._module == KUBE_PROXY else find_markers(done)
+        return Updated(_summary(done), time.monotonic() - started, self._health_checks)
 
     def _keep_places(self, context: RunContext) -> None:
         if self._module != KUBE_PROXY:
@@ -162,8 +158,6 @@ class ModuleUpdater:
                 for one in self._rules or () for name, table in one.dump.tables.items()}
 
     def _log_news(self, warnings: Sequence[str], has_read_rules: bool) -> None:
-        for move in self._moves:
-            self._log(f"{self._module}: {move}")
         for warning in warnings:
             if warning not in self._warnings:
                 self._log(f"{self._module}: warning: {warning}")
@@ -189,20 +183,29 @@ class ModuleUpdater:
 
     def _build(self, params: ModuleOptions, objects: Objects | None, context: RunContext) -> Dataplane:
         if objects is None:
-            return MODULES[self._module].build(params, None, context)
+            return MODULES[self._module].build(params, self._applied_objects(params), context)
         namespaces: dict[str, list[dict[str, Any]]] = {}
         for by_namespace in objects.values():
             for namespace, items in by_namespace.items():
                 namespaces.setdefault(namespace, []).extend(items)
         if not isinstance(params, ProxyParams):
             items = [*chain(*namespaces.values()), *markers(objects)]
-            if isinstance(params, FloatingIPOptions) and LOCAL_POD in objects:
-                self._moves = list(describe_moves(params, items, context))
             return MODULES[self._module].build(params, items, context)
         self._memo.start_round()
         cluster = read_namespaces(namespaces, params.proxy_version, self._memo)
         self._health_checks = answers_for(params, cluster, context)
         return provider_for(params, cluster, [], context, self._memo)
+
+    def _applied_objects(self, params: ModuleOptions) -> Sequence[Any] | None:
+        """Read the cluster file only once for a module that runs for each pod."""
+        if self._module not in POD_MODULES:
+            return None
+        if self._applied[0] != params.cluster:
+            objects = cluster_objects(params, None, [])
+            if objects and getattr(params, "named_pods", None):
+                objects = [item for item in objects if item.get("kind") not in ("Service", "EndpointSlice")]
+            self._applied = params.cluster, objects
+        return self._applied[1]
 
     def _read_fingerprints(self) -> list[object]:
         """Return one value for each family; none if the kernel does not tell."""

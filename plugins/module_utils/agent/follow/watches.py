@@ -10,14 +10,16 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ...cluster.api_client import ApiAccess, ApiClient
-from ...cluster.kinds import LOCAL_POD, WORKLOAD_KINDS
+from ...cluster.kinds import WORKLOAD_KINDS
 from ...cluster.listing import Resource
 from ...cluster.watch import Watcher, WatchOptions
 from ..last_applied import Configuration
 from .followed import FollowedObjects
-from .pod_rights import NEEDS_PODS
 from .resources import SERVICE_RESOURCES, applied_objects, is_applied_kind, needed_resources
 from .store import Store
+
+_NEEDS_PODS = ("So the floating IPs of Calico's annotations do not follow their pods. Set nodenet_follow_floating_ips: "
+               "true, and run metal.nodenet.follow again")
 
 
 class Watches:
@@ -73,8 +75,7 @@ class Watches:
         if (not resource.has_calico_groups or resource.kind in self.resumed
                 or is_applied_kind(resource.kind, configurations)):
             collection.require()
-        served = resource._replace(kind="Pod") if resource.kind == LOCAL_POD else resource
-        watcher = Watcher(ApiClient(self._access), served, collection,
+        watcher = Watcher(ApiClient(self._access), resource, collection,
                           WatchOptions(checks_version=True, warn=self._log, accept_unserved=collection.accept_unserved,
-                                       advice_if_forbidden=NEEDS_PODS if served.kind in WORKLOAD_KINDS else ""))
+                                       advice_if_forbidden=_NEEDS_PODS if resource.kind in WORKLOAD_KINDS else ""))
         threading.Thread(target=watcher.run, args=(ended.wait,), daemon=True, name=resource.kind).start()

@@ -18,6 +18,7 @@ from .. import last_applied
 from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..lock import LockedError, locked
+from ..pod_entries import is_outdated, pod_configurations, with_present_markers
 from .markers import UNFINISHED_RESTORE, MarkerCheck, own_table_faults
 from .places import misplaced_modules
 from .schedule import ComparisonSchedule
@@ -42,6 +43,30 @@ def heal(state_dir: StateDir, log: Log) -> bool:
 
     Does nothing while another program changes the node.
     """
+    return all([_restore_damage(state_dir, log), _follow_pods(state_dir, log)])
+
+
+def _follow_pods(state_dir: StateDir, log: Log) -> bool:
+    """Do the work of a follower that was killed or hangs, also while a guard is armed."""
+    if not state_dir.exists() or guard.is_rolling_back(state_dir) or not pod_configurations(state_dir):
+        return True
+    from ...pods.local import PodReader
+
+    try:
+        with locked(state_dir, None, wait=0):
+            pods = PodReader().read()
+            outdated = [configuration for configuration in pod_configurations(state_dir)
+                        if is_outdated(configuration.module, pods)]
+            if not outdated:
+                return True
+            from .reapply import apply_to_present_pods
+
+            return apply_to_present_pods(state_dir, outdated, log)
+    except LockedError:
+        return True
+
+
+def _restore_damage(state_dir: StateDir, log: Log) -> bool:
     # The program that follows the cluster restores newer rules than those of the last-applied configuration.
     if (is_running(FOLLOW) or not state_dir.exists(APPLIED)) and not guard.is_unfinished(state_dir):
         write_runtime_file(UNFINISHED_RESTORE, {})
@@ -52,7 +77,8 @@ def heal(state_dir: StateDir, log: Log) -> bool:
             armed = guard.read_armed(state_dir)
             if armed is not None and armed.remaining > -_GRACE_SECONDS:
                 return True
-            configurations = _finish(state_dir, log, "the guard had expired, but its timer did not roll back")
+            configurations = list(map(with_present_markers, _finish(
+                state_dir, log, "the guard had expired, but its timer did not roll back")))
             # That program goes on while a confirmation cannot be recorded.
             if is_running(FOLLOW) and state_dir.exists(*guard.CONFIRMED):
                 return True

@@ -19,12 +19,11 @@ from ...netfilter.kernel.ipset import Ipset
 from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.kernel.netlink import is_dormant
 from ...netfilter.kernel.nft import has_elements, has_rules
-from ...netfilter.nftables.own_table import EGRESS_MODULE, TABLE
+from ...netfilter.nftables.own_table import TABLE
 from ...reconcile.iptables.markers import HAS_RULE, HAS_RULES
 from ...stored.format import StateError
 
 if TYPE_CHECKING:
-    from ...reconcile.result import RunResult
     from ..last_applied import Configuration
 
 #: A runtime file that exists while rules are restored. If that is interrupted, the markers may exist without the rest.
@@ -33,22 +32,6 @@ UNFINISHED_RESTORE = "unfinished-restore"
 ANNOUNCED = "announced"
 
 _LOCK_TIMEOUT = 10
-
-
-def find_markers(done: RunResult) -> dict[str, Any]:
-    """Return the markers of a run's desired state, as JSON.
-
-    ``rules`` is a list of markers: family, backend, table, chain, kind, and a rule or ``""``. ``sets`` tells for the
-    name of each set whether it must have members. ``nftables`` has family, table and name of chains that have rules.
-    ``nftables_sets`` has family, table and name of sets, and whether each must have elements.
-    ``announced`` has the addresses for which the node must answer.
-    """
-    markers = {"rules": [], "sets": {}, **(done.plans[0].markers() if done.plans else {})}
-    # A further plan either removes rules, or is that for the collection's own table.
-    for plan in done.plans[1:]:
-        if getattr(plan, "table_name", "") == TABLE:
-            markers.update({kind: [*markers.get(kind, ()), *own] for kind, own in plan.markers().items() if own})
-    return markers
 
 
 def own_table_faults(configuration: Configuration) -> list[str]:
@@ -60,16 +43,10 @@ def own_table_faults(configuration: Configuration) -> list[str]:
             from ...reconcile.own_table.announcements import missing_announcements
 
             missing += missing_announcements(markers[ANNOUNCED])
-        faults = [f"missing: {text}" for text in missing]
-        if configuration.module == EGRESS_MODULE:
-            from ...pods.local import has_changed
-
-            if has_changed():
-                faults.append("the pods or the addresses of the node have changed")
     except (NetfilterError, KeyError, ValueError, TypeError) as error:
         # The run reports a fault of the node, and replaces damaged markers.
         return [f"cannot be checked: {error}"]
-    return faults
+    return [f"missing: {text}" for text in missing]
 
 
 class MarkerCheck:

@@ -17,6 +17,7 @@ from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.failure import ReconcileError
 from ...reconcile.owner import is_followed_node
+from ...reconcile.result import RunResult
 from ...reconcile.run import run
 from ...runtime_files import write_runtime_file
 from ...state_dir import APPLIED, StateDir
@@ -29,7 +30,7 @@ from ..followed_input import as_items
 from ..last_applied import Configuration
 from ..modules import MODULES
 from .confirmed_places import keep_places, read_places
-from .markers import UNFINISHED_RESTORE, find_markers
+from .markers import UNFINISHED_RESTORE
 from .place_recorder import PlaceRecorder
 
 Log = Callable[[str], None]
@@ -45,6 +46,15 @@ def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: L
     if not half_written:
         write_runtime_file(UNFINISHED_RESTORE, {})
     return all(results)
+
+
+def apply_to_present_pods(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> bool:
+    """Run the modules whose rules have other pods, and store nothing. Return False if any failed. Needs the lock."""
+    followed, results = followed_objects(state_dir, configurations, log), []
+    for configuration in configurations:
+        log(f"{configuration.module}: the pods or the addresses of the node have changed")
+        results.append(_run_again(state_dir, configuration, followed, log, []))
+    return None not in results
 
 
 def followed_objects(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> dict[str, list[Any]]:
@@ -65,10 +75,10 @@ def prepare_run(state_dir: StateDir, configuration: Configuration,
     return context, partial(module.build, params, as_items(objects) if objects else None, context)
 
 
-def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[str, list[Any]], log: Log,
-             half_written: list[str]) -> bool:
-    """Return False after a failure. ``half_written`` receives the module if its writes could not be undone."""
-    module, recorder = configuration.module, PlaceRecorder()
+def _run_again(state_dir: StateDir, configuration: Configuration, followed: dict[str, list[Any]], log: Log,
+               half_written: list[str]) -> RunResult | None:
+    """Return None after a failure. ``half_written`` receives the module if its writes could not be undone."""
+    module = configuration.module
     try:
         context, build = prepare_run(state_dir, configuration, followed)
         try:
@@ -80,19 +90,28 @@ def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[s
         log(f"{module}: NOT restored: {error}")
         if isinstance(error, ReconcileError) and not error.details["rolled_back"]:
             half_written.append(module)
-        return False
+        return None
     except KeyError as error:
         log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} lacks the option {error}. Another "
             "release wrote the file. Run the module again with remember: true.")
+        return None
+    log(f"{module}: " + (f"restored: {describe_counts(done.counts)}" if done.changed else "nothing was missing"))
+    return done
+
+
+def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[str, list[Any]], log: Log,
+             half_written: list[str]) -> bool:
+    """Return False after a failure."""
+    module, recorder = configuration.module, PlaceRecorder()
+    done = _run_again(state_dir, configuration, followed, log, half_written)
+    if done is None:
         return False
     if done.plans:
         recorder.record(module, done.plans[0])
     if done.changed:
         # The node has the entries of the configuration again, and not those of later tasks without ``remember``.
         write_records({module: {}})
-    counts = describe_counts(done.counts)
-    log(f"{module}: " + (f"restored: {counts}" if done.changed else "nothing was missing"))
-    return _update_markers(state_dir, configuration, find_markers(done), log)
+    return _update_markers(state_dir, configuration, done.markers(), log)
 
 
 def _check_cluster_file(state_dir: StateDir, configuration: Configuration) -> None:

@@ -43,6 +43,8 @@ class EntryKind(Generic[Options]):
     beside: Callable[[Options, Sequence[Any], Entries], Mapping[str, Any]]
     #: Return whether a task that removes the second item also removes the first one, which has the same key.
     is_same: Callable[[Any, Any], bool] = lambda _item, _named: True
+    #: Return whether an item names a pod. The rules then show only where that is now, or nothing.
+    follows_pod: Callable[[Any], bool] = lambda _item: False
     #: Raise ``ValueError`` for input that a task must not add, although a stored configuration may have it.
     check_task: Callable[[Options], None] = lambda _options: None
     #: Return the options with all entries, completed from the node. The second argument has the earlier entries.

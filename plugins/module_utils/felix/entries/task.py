@@ -127,7 +127,9 @@ class _EntryDetector(Generic[Options]):
         # A run keeps what a newer Felix has added.
         if detection.newer is None:
             _check_rules_are_explained(listing, render(contents), recorded_listing, map(self.kind.absent, FAMILIES))
-        return contents
+        named = {key: items for key, items in recorded.contents.entries.items()
+                 if any(map(self.kind.follows_pod, items))}
+        return contents._replace(entries={**contents.entries, **named})
 
     def _without(self, entries: Entries, named: Entries, warnings: list[str]) -> Entries:
         remaining = {key: [item for item in items if not any(self.kind.is_same(item, removed)

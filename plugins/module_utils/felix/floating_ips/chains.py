@@ -16,11 +16,11 @@ from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.model import IPV4, DesiredState, Tables
 from ...netfilter.nftables.model import NftChain, NftTable
 from ...netfilter.rules.addresses import BITS
+from ...own_table.floating_ip import FloatingIP
 from .. import names, shared_chains
 from ..desired import ManagerRules, RuleChain
 from ..options import FloatingIPOptions
 from ..rule import DESTINATION, SOURCE, Address, Dnat, Rule, Snat, jump
-from .objects import FloatingIP
 
 _OWNED_CHAINS = frozenset((names.FIP_DNAT, names.FIP_SNAT))
 

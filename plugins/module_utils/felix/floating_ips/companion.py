@@ -13,12 +13,12 @@ from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.model import NftTable
 from ...netfilter.nftables.own_table import FIP_DNAT, FLOATING_IP_MODULE, rules_of
+from ...own_table.floating_ip import FloatingIP
 from ...own_table.floating_rules import render_part
 from ...reconcile.own_table.dataplane import OwnTableDataplane
 from ..address_names import address_names
 from ..options import FloatingIPOptions
 from .chains import keeping_flows, stale_flows_between
-from .objects import FloatingIP
 
 
 def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,

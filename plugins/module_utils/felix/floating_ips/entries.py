@@ -13,10 +13,12 @@ from typing import Any
 
 from ...cluster.input import inline_mistakes, node_name_of, objects_by_kind
 from ...cluster.inside import ClusterAddresses
+from ...cluster.kinds import follows_pod
 from ...messages import first_names
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...netfilter.rules.addresses import parse_address
+from ...own_table.floating_ip import FloatingIP
 from ...own_table.mapping_keys import MappingKeys
 from ...reconcile.context import RunContext
 from .. import names
@@ -25,8 +27,8 @@ from ..entries.listing import Listing
 from ..options import BPF, MAPPING_KEYS, FloatingIPOptions
 from .chains import absent_rules, desired_rules, mappings_in
 from .module import with_distant_pods
-from .named_pods import inline_floating_ips
-from .objects import FloatingIP, named_mappings, read_endpoints, read_mappings, split_bare_addresses
+from .named_pods import cluster_pods_of, exported_here
+from .objects import NamedMapping, named_mappings, read_endpoints, read_mappings, split_bare_addresses
 
 #: Selects a floating IP for removal, wherever it leads.
 _ANY_TARGET = {"internal": None, "endpoint": None}
@@ -50,14 +52,14 @@ def _read_complete(options: FloatingIPOptions, objects: Sequence[Any], warnings:
         endpoints = exported if options.objects is None else options.objects
         floating_ips, input_warnings = read_endpoints(endpoints, node_name_of(options.node_name))
     else:
-        floating_ips, input_warnings = inline_floating_ips(options, objects)
+        floating_ips, input_warnings = read_mappings(options.mappings)
     warnings += [*inline_mistakes("objects", options.objects or (), node_name_of(options.node_name)),
                  *input_warnings]
-    entries = _without_local_pod(options)
-    ignored = []
+    named = list(named_mappings(options.mappings or (), []))
     inside = ClusterAddresses()
-    if any(floating.keys.outgoing for floating in floating_ips):
+    if any(floating.keys.outgoing for floating in floating_ips) or any(mapping.keys.outgoing for mapping in named):
         inside = ClusterAddresses.of(objects, options.pod_networks)
+    entries, ignored = _named_entries(named, options, objects, inside), []
     for floating in floating_ips:
         if not (options.enabled or floating.openstack or options.removes_entries):
             ignored.append(floating.external.text)
@@ -69,21 +71,31 @@ def _read_complete(options: FloatingIPOptions, objects: Sequence[Any], warnings:
     return Contents(entries)
 
 
-def _without_local_pod(options: FloatingIPOptions) -> Entries:
-    """Return what a name does wherever its pod is: it replaces the node's entry, or selects one to remove."""
-    mappings = list(named_mappings(options.mappings or (), []))
+def _named_entries(mappings: Sequence[NamedMapping], options: FloatingIPOptions, objects: Sequence[Any],
+                   inside: ClusterAddresses) -> Entries:
+    """Return the entries that name a pod, wherever it is. A later task may have no objects, so each keeps its own."""
     if options.removes_entries:
         return {mapping.external.text: [{"internal": None, "endpoint": mapping.pod}] for mapping in mappings}
-    return {mapping.external.text: [] for mapping in mappings if options.enabled}
+    entries: Entries = {}
+    exported = cluster_pods_of(options, objects if mappings else ())
+    for mapping in mappings if options.enabled else ():
+        entry: dict[str, Any] = {"external": mapping.external.text, "internal": None, "endpoint": mapping.pod,
+                                 "is_named": True}
+        if pod := exported_here(mapping, exported, options):
+            entry.update(internal=pod.addresses[0], uid=pod.uid)
+        entries.setdefault(mapping.external.text, []).append({**entry, **_keys_of(mapping.keys, inside)})
+    return entries
 
 
 def _entry_of(floating: FloatingIP, inside: ClusterAddresses) -> dict[str, Any]:
     # The place in one task's list is no name in the list of all entries.
     endpoint = None if floating.endpoint.startswith("mappings[") else floating.endpoint
-    keys = floating.keys._replace(inside=inside) if floating.keys.outgoing and any(inside) else floating.keys
-    entry = {"external": floating.external.text, "internal": floating.internal.text, "endpoint": endpoint,
-             **keys.to_entry()}
-    return {**entry, "is_named": True} if floating.is_named else entry
+    return {"external": floating.external.text, "internal": floating.internal.text, "endpoint": endpoint,
+            **_keys_of(floating.keys, inside)}
+
+
+def _keys_of(keys: MappingKeys, inside: ClusterAddresses) -> dict[str, Any]:
+    return (keys._replace(inside=inside) if keys.outgoing and any(inside) else keys).to_entry()
 
 
 def _is_same(mapping: Mapping[str, Any], removed: Mapping[str, Any]) -> bool:
@@ -130,4 +142,4 @@ FLOATING_IP_ENTRIES: EntryKind[FloatingIPOptions] = EntryKind(
     absent_rules,
     # ``enabled`` has selected the entries of the task. It must not disable those of others.
     beside=lambda _options, _objects, _entries: {"enabled": True, "named_pods": None},
-    is_same=_is_same, complete=_with_own_table)
+    is_same=_is_same, follows_pod=follows_pod, complete=_with_own_table)

@@ -14,11 +14,14 @@ from ...cluster.input import ClusterFile, cluster_objects, inline_mistakes, node
 from ...cluster.kinds import WORKLOAD_KINDS, names_of_pods
 from ...cluster.lenient import mappings_among
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...netfilter.nftables.own_table import FLOATING_IP_MODULE
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...node_state.local_pods import absent_pods
 from ...node_state.parts.announcements import ANNOUNCEMENTS
 from ...node_state.parts.network import NETWORK
+from ...own_table.floating_ip import FloatingIP
 from ...pods.cluster_pods import ClusterPods
+from ...pods.lookup import PodLookup
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import DataplanePlan
 from ...reconcile.definition import Detection, EarlierRuns
@@ -35,15 +38,12 @@ from ..parameter import Sign
 from ..unread import has_rule, refuse_loss
 from .chains import absent_rules, desired_rules, keeping_flows, stale_flows, stale_table_flows
 from .named_pods import (
-    followed_pods,
+    LeavingRules,
     inline_floating_ips,
-    misspelled_pod,
     passing_name_warnings,
-    released_addresses,
     stale_warnings,
 )
 from .objects import (
-    FloatingIP,
     check_keys,
     named_mappings,
     node_address_warnings,
@@ -59,7 +59,8 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
     ``objects``: those in the cluster file, if the caller has read them.
     """
     warnings: list[str] = []
-    endpoints = options.objects
+    pods = PodLookup(FLOATING_IP_MODULE, context)
+    context.finish, endpoints = pods.finish, options.objects
     cluster = None if options.has_inline_data else ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
@@ -68,7 +69,7 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
         node_name = node_name_of(options.node_name)
         floating_ips, object_warnings = read_endpoints(endpoints, node_name)
     else:
-        floating_ips, object_warnings = _of_mappings(options, objects, warnings)
+        floating_ips, object_warnings = _of_mappings(options, objects, pods, warnings)
     if cluster or endpoints:
         _refuse_loss(options, (objects or ()) if cluster else endpoints or (), context)
     warnings += [*inline_mistakes("objects", options.objects or (), node_name_of(options.node_name)),
@@ -79,7 +80,7 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
 
     manager = Manager(desired, absent_rules, [*warnings, *object_warnings])
     enabled = _enabled(floating_ips, options)
-    _add_companion(enabled, options, objects, context)
+    _add_companion(enabled, options, objects, pods, context)
     if not options.conntrack_cleanup:
         return manager
     return manager._replace(stale_flows=(lambda *sides: keeping_flows(stale_flows(*sides), enabled),
@@ -94,7 +95,7 @@ def _enabled(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions) -> 
 
 
 def _add_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions, objects: Sequence[Any] | None,
-                   context: RunContext) -> None:
+                   pods: PodLookup, context: RunContext) -> None:
     """Give a run the collection's own table, if the node has it or needs it. Other runs load none of its code."""
     node = context.node
     if not (any(floating.keys.are_set for floating in floating_ips) or OWN_TABLE in node.table_names()
@@ -104,15 +105,17 @@ def _add_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOption
 
     if any(floating.keys.outgoing for floating in floating_ips):
         objects = cluster_objects(options, objects, [])
-    if (followed := followed_pods(objects or ())) is not None:
-        # These are newer than what the last run has found on the node.
-        here = followed.names_by_address()
-        options = replace(options, with_distant_pods=[floating.external.text for floating in floating_ips
-                                                      if floating.internal.text not in here])
+    given = {floating.external.text: floating.internal.text for floating in floating_ips
+             if floating.keys.announce and not floating.is_named}
+    if given and pods.shows_names:
+        # The node agent follows these pods, too.
+        pods.note_pod_addresses(list(given.values()))
+        options = replace(options, with_distant_pods=[external for external, internal in given.items()
+                                                      if pods.directory.name_at(internal) is None])
     context.companion = companion_of(floating_ips, options, objects or ())
 
 
-def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
+def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None, pods: PodLookup,
                  warnings: list[str]) -> tuple[list[FloatingIP], list[str]]:
     if not options.has_desired_state:
         return read_mappings(split_bare_addresses(options.mappings or ())[1])
@@ -124,7 +127,7 @@ def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None,
         exported = ClusterPods.of(objects)
         warnings += stale_warnings(read_mappings(options.mappings)[0], exported)
         warnings += passing_name_warnings(named_mappings(options.mappings, []), exported)
-    return inline_floating_ips(options, objects or ())
+    return inline_floating_ips(options, objects or (), pods)
 
 
 def _refuse_loss(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext) -> None:
@@ -167,8 +170,8 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
     """Detect the options, and tell the comparisons of this run which floating IPs have lost their pods."""
     found = _AS_FELIX.detect(task, context, earlier, objects)
     if task.state == "present" and names_of_pods(task.mappings) and not found.not_compared:
-        released = released_addresses(found.params, found.objects or (), context, earlier)
-        context.misspelled_name = misspelled_pod(found.params, found.objects or (), context, earlier)
+        leaving = LeavingRules(found.params, found.objects or (), context, earlier)
+        released, context.misspelled_name = leaving.released(), leaving.misspelled_pod()
         # An audit copies the facts to JSON.
         context.node.facts[RELEASED] = sorted({*context.node.facts.get(RELEASED, ()), *released})
     if not task.has_desired_state or found.not_compared:
@@ -178,7 +181,7 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
 
 def with_distant_pods(options: FloatingIPOptions, context: RunContext) -> list[str]:
     """Return the floating IPs with ``announce`` whose fixed internal address no pod of this node has."""
-    given = [raw for raw in mappings_among(options.mappings) if raw.get("announce") and not raw.get("is_named")]
+    given = [raw for raw in mappings_among(options.mappings) if raw.get("announce")]
     floating_ips = read_mappings(given)[0] if given and context.node.has(NETWORK) else []
     absent = absent_pods(context.node, [floating.internal.text for floating in floating_ips]) if floating_ips else []
     return sorted(floating.external.text for floating in floating_ips if floating.internal.text in absent)

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ...cluster.calico_fields import read_address, read_objects
@@ -18,6 +18,7 @@ from ...netfilter.rules.addresses import Address, parse_address, parse_network
 from ...own_table.floating_ip import FloatingIP
 from ...own_table.mapping_keys import MappingKeys, read_keys
 from ...pods.addresses import internal_addresses
+from ...pods.selection import ANY_POD, SelectedPod
 from ..options import MAPPING_KEYS
 
 _OPENSTACK = "openstack"
@@ -35,6 +36,8 @@ class NamedMapping(NamedTuple):
     #: For messages, such as ``mappings[2]``.
     place: str
     keys: MappingKeys = MappingKeys()
+    #: For the entry of an earlier task: the pod as its objects had it on this node, if they did. Otherwise None.
+    exported: Sequence[SelectedPod] | None = None
 
 
 def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
@@ -46,8 +49,8 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
     found = []
     for place, raw in flatten_lists("mappings", raws):
         item = FieldReader(place, raw, warnings)
-        # Only the entries that a node records have the last two keys.
-        item.reject_unknown_keys(("external", "internal", "endpoint", *MAPPING_KEYS, "is_named", "inside"))
+        # Only the entries that a node records have the last three keys.
+        item.reject_unknown_keys(("external", "internal", "endpoint", *MAPPING_KEYS, "is_named", "uid", "inside"))
         if follows_pod(raw):
             continue
         external = read_address(item, "external", raw.get("external"))
@@ -61,7 +64,7 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
             item.warn("external", external.text, f"is a private address, and internal ({internal.text}) is not. Are "
                       "they swapped? internal is the address of the pod")
         found.append(FloatingIP(external, internal, item.text(raw, "endpoint", "endpoint") or place,
-                                is_named=bool(raw.get("is_named")), keys=read_keys(item, raw)))
+                                keys=read_keys(item, raw)))
     return found, warnings
 
 
@@ -82,10 +85,15 @@ def named_mappings(raws: Iterable[object], warnings: list[str]) -> Iterator[Name
         if follows_pod(raw):
             item = FieldReader(place, raw, warnings)
             namespace, _slash, name = item.text(raw, "endpoint", "endpoint").partition("/")
+            if name.endswith(ANY_POD):
+                raise item.error("endpoint", raw["endpoint"], "can select several pods, but a floating IP leads to one")
             if not (is_name(namespace) and is_name(name)):
                 raise item.error("endpoint", raw["endpoint"], "is not NAMESPACE/NAME of a pod, and internal is missing")
+            exported: list[SelectedPod] | None = [] if raw.get("is_named") else None
+            if raw.get("internal"):
+                exported = [SelectedPod(raw["endpoint"], "", [raw["internal"]], raw.get("uid", ""))]
             yield NamedMapping(read_address(item, "external", raw.get("external")), raw["endpoint"], place,
-                               read_keys(item, raw))
+                               read_keys(item, raw), exported)
 
 
 def check_keys(raws: Iterable[object]) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import socket
 import struct
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from ..errors import NetfilterError
@@ -23,7 +24,7 @@ _IFA_ADDRESS, _IFA_LOCAL = 1, 2
 _RTM_GETROUTE = 26
 _RTMSG = struct.Struct("=BBBBBBBBI")
 _RTA_DST, _RTA_OIF, _RTA_TABLE = 1, 4, 15
-_RT_TABLE_LOCAL = 255
+_RT_TABLE_LOCAL, _RT_SCOPE_UNIVERSE = 255, 0
 _RTN_LOCAL, _RTN_BROADCAST = 2, 3
 
 
@@ -47,20 +48,32 @@ def namespace_cookie() -> int:
 
 def local_addresses() -> list[str]:
     """Return all addresses of both families in canonical form, sorted. Raises ``NetfilterError``."""
+    return sorted({address for address, _scope, _index in _addresses()})
+
+
+def global_addresses(link: str) -> list[str] | None:
+    """Return those of a link that reach other networks; None without that link. Raises ``NetfilterError``."""
+    try:
+        wanted = socket.if_nametoindex(link)
+    except OSError:
+        return None
+    return [address for address, scope, index in _addresses() if (scope, index) == (_RT_SCOPE_UNIVERSE, wanted)]
+
+
+def _addresses() -> Iterator[tuple[str, int, int]]:
+    """Yield each address with its scope and the index of its link, in the order of the kernel."""
     try:
         with Netlink(NETLINK_ROUTE) as link:
             messages = link.dump(_RTM_GETADDR, _IFADDRMSG.pack(socket.AF_UNSPEC, 0, 0, 0, 0))
     except OSError as error:
         raise NetfilterError(f"the node's addresses could not be read: {error}") from None
-    addresses = set()
     for message in messages:
-        family = message[0]
+        family, _length, _flags, scope, index = _IFADDRMSG.unpack_from(message)
         fields = dict(attributes(message, _IFADDRMSG.size))
         # On a point-to-point link, IFA_ADDRESS is the address of the peer.
         packed = fields.get(_IFA_LOCAL) or fields.get(_IFA_ADDRESS)
         if packed and family in (socket.AF_INET, socket.AF_INET6):
-            addresses.add(parse_address(socket.inet_ntop(family, packed)).text)
-    return sorted(addresses)
+            yield parse_address(socket.inet_ntop(family, packed)).text, scope, index
 
 
 def local_routes(broadcast: bool = False) -> list[LocalRoute]:

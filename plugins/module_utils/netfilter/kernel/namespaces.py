@@ -12,7 +12,7 @@ import os
 import re
 import socket
 import struct
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import TypeVar
@@ -26,8 +26,8 @@ _CLONE_NEWNET = 0x40000000
 _RTM_NEWNSID, _RTM_GETNSID, _NLM_F_REQUEST, _NETNSA_NSID, _NETNSA_FD = 88, 90, 1, 1, 3
 #: The header of netlink with an empty ``rtgenmsg``, and an attribute with a number.
 _HEADER, _NUMBER = struct.Struct("=IHH12x"), struct.Struct("=HHi")
-#: The name of a pod's cgroup. systemd replaces the hyphens.
-_POD_CGROUP = r"pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})"
+#: The name of a pod's cgroup. systemd replaces the hyphens, and the UID of a static pod has none.
+_POD_CGROUP = r"pod([0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})"
 _Result = TypeVar("_Result")
 
 
@@ -56,23 +56,26 @@ def run_in_new_network(action: Callable[[], _Result]) -> _Result:
         return thread.submit(create_and_run).result()
 
 
-def in_pods(is_wanted: Callable[[str], bool], action: Callable[[int, list[str]], _Result]) -> list[_Result]:
+def in_pods(is_wanted: Callable[[str], bool], action: Callable[[int, list[str]], _Result],
+            left_out: Iterable[int] = ()) -> list[_Result]:
     """Run an action in each namespace that has a link to this one and a wanted address, and return the results.
 
     The action gets a file descriptor of the namespace, which is closed afterwards, and its wanted addresses.
+    ``left_out``: the inodes of namespaces that are not entered.
     Raises ``NetfilterError`` and ``OSError``, also if namespaces exist but none can be entered.
     """
     def visit_all(node: int) -> list[_Result]:
         results, errors, entered = [], [], False
-        for namespace in _namespaces():
+        for namespace in _namespaces(left_out):
             try:
                 _enter(namespace)
             except OSError as error:
                 errors.append(error)
                 continue
             entered = True
-            addresses = list(filter(is_wanted, local_addresses()))
-            if addresses and not os.path.sameopenfile(namespace, node) and _has_link_to(node):
+            if os.path.sameopenfile(namespace, node) or not _has_link_to(node):
+                continue
+            if addresses := list(filter(is_wanted, local_addresses())):
                 results.append(action(namespace, addresses))
         if errors and not entered:
             raise errors[0]
@@ -107,16 +110,15 @@ def _enter(namespace: int) -> None:
         raise OSError(ctypes.get_errno(), f"a namespace cannot be entered: {os.strerror(ctypes.get_errno())}")
 
 
-def _namespaces() -> Iterator[int]:
+def _namespaces(left_out: Iterable[int]) -> Iterator[int]:
     """Yield a file descriptor for each network namespace of the machine."""
-    seen = set()
-    patterns = [*map(node_path, _NAMED_NAMESPACES), "/proc/[0-9]*/ns/net"]
-    for path in (path for pattern in patterns for path in glob.glob(pattern)):
+    seen = set(left_out)
+    named = [path for pattern in _NAMED_NAMESPACES for path in glob.glob(node_path(pattern))]
+    for path in (*named, *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdigit())):
         try:
-            with open(path, "rb") as file:
-                inode = os.fstat(file.fileno()).st_ino
-                if inode not in seen:
-                    seen.add(inode)
+            if os.stat(path).st_ino not in seen:
+                with open(path, "rb", buffering=0) as file:
+                    seen.add(os.fstat(file.fileno()).st_ino)
                     yield file.fileno()
         except OSError:
             continue  # The process has ended.

@@ -10,7 +10,7 @@ translates it. To keep the pod's address is a translation too, because only that
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from ..model import IPV4
@@ -97,6 +97,21 @@ def rule_in(text: str) -> EgressRule | None:
 def rules_in(table: NftTable | None) -> list[EgressRule]:
     """Return the entries that a table has, in their order."""
     return list(filter(None, map(rule_in, rules_of(table, EGRESS))))
+
+
+def with_sources(part: NftTable | None, sources_of: Callable[[EgressRule], Sequence[str]]) -> NftTable | None:
+    """Return a part whose entries have other sources. An entry without any has no rule, and a part without any none."""
+    if part is None or EGRESS not in part.chains:
+        return part
+    texts = []
+    for text in part.chains[EGRESS].rules:
+        rule = rule_in(text)
+        if rule is None or (sources := sources_of(rule)) is rule.sources:
+            texts.append(text)
+        elif sources:
+            texts.append(re.sub(f"saddr {_ADDRESSES}", f"saddr {address_set(sources)}", text, count=1))
+    changed = part._replace(chains={**part.chains, EGRESS: part.chains[EGRESS]._replace(rules=texts)})
+    return changed if rules_in(changed) else None
 
 
 def _items(text: str) -> list[str]:

@@ -39,3 +39,5 @@ class FollowerHealth(NamedTuple):
 FOLLOWER: Part[FollowerHealth | None] = Part(
     "follower", "status of nodenet-follow", read=None, unknown=None,
     from_json=lambda fields: FollowerHealth(FollowerFault(fields[0]), *fields[1:]) if fields else None)
+#: Why the entries that name pods do not follow them; empty if they do, if there are none, or if that is unknown.
+POD_FOLLOWER: Part[str] = Part("pod follower", "status of nodenet-pods", read=None, unknown="", from_json=str)

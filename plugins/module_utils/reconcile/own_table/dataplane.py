@@ -6,9 +6,8 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import Any
 
 from ...finding import Message
@@ -22,7 +21,6 @@ from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
 from ...netfilter.nftables.own_table import FLOATING_IP_MODULE, TABLE, announced_in, part_of, with_part
 from ...netfilter.nftables.summary import hash_tables
 from ...node_state.from_kernel import KernelState
-from ...runtime_files import read_runtime_file, write_runtime_file
 from ...trace.compare.address_names import AddressName
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.rule_set import RuleSet
@@ -50,8 +48,6 @@ class OwnTableDataplane:
     warnings: Sequence[Message] = ()
     #: Select the flows of a family that become stale when the current table changes to the desired one.
     stale_flows: Callable[[str, NftTable | None, NftTable | None], list[FlowSelector]] = lambda *_arguments: []
-    #: Name and content of a runtime file that describes the desired state. It is written and undone with the rules.
-    record: tuple[str, Mapping[str, Any]] | None = None
     #: Nothing changes in other families.
     families: Collection[str] = FAMILIES
     #: Return what users call the addresses in the rules before and after a change.
@@ -72,10 +68,7 @@ class OwnTableDataplane:
 
     def plan(self, context: RunContext) -> OwnTablePlan:
         """Return the plan for ``state: present`` or ``absent``."""
-        plan = self.removal(context) if context.options.state == "absent" else self._plan(context, self.desired)
-        if self.record and not plan and not context.options.check_mode:
-            write_runtime_file(*self.record)
-        return plan
+        return self.removal(context) if context.options.state == "absent" else self._plan(context, self.desired)
 
     def removal(self, context: RunContext) -> OwnTablePlan:
         """Return the plan that removes the module's part."""
@@ -100,7 +93,7 @@ class OwnTableDataplane:
                 current = node.table(family, TABLE) if part else node.own_table(family)
                 states.append(TableState(TableTool(nft, family, TABLE, _may_stay, node.generation()), current,
                                          with_part(current, self.module, part)))
-        return OwnTablePlan(self.module, states, self._whole_table(), context, self.record, self.address_names)
+        return OwnTablePlan(self.module, states, self._whole_table(), context, self.address_names)
 
     def _whole_table(self) -> NftablesDataplane:
         return NftablesDataplane(TABLE, lambda family, _current: self.desired(family) or EMPTY_TABLE, _may_stay,
@@ -111,14 +104,13 @@ class OwnTablePlan(NftablesPlan):
     """Implements :class:`DataplanePlan`. The node answers for an address only while it has the rules for it."""
 
     def __init__(self, module: str, states: Sequence[TableState], dataplane: NftablesDataplane,
-                 context: RunContext, record: tuple[str, Mapping[str, Any]] | None,
-                 address_names: _AddressNames) -> None:
+                 context: RunContext, address_names: _AddressNames) -> None:
         super().__init__(states, dataplane, context)
-        self.module, self._record, self._address_names = module, record, address_names
+        self.module, self._address_names = module, address_names
         families = list(self.tables) if module == FLOATING_IP_MODULE else []
         addresses = [address for family in families for address in announced_in(self.tables[family].after)]
         self.announcements = AnnouncementPlan(context.node, addresses, families, context.warn_instead_of_refusing(),
-                                              gives_way=not context.has_current_objects)
+                                              context.gives_way)
 
     def __bool__(self) -> bool:
         return super().__bool__() or bool(self.announcements)
@@ -178,16 +170,7 @@ class OwnTablePlan(NftablesPlan):
         self.announcements.withdraw(undos)
         result = super().apply(summarize, undos)
         self.announcements.announce(undos)
-        if self._record:
-            name = self._record[0]
-            undos.append(Undo(name, partial(_restore_record, name, read_runtime_file(name))))
-            write_runtime_file(*self._record)
         return result
-
-
-def _restore_record(name: str, content: Mapping[str, Any], _notes: list[str]) -> list[str]:
-    write_runtime_file(name, content)
-    return []
 
 
 def _may_stay(_chain: str) -> bool:

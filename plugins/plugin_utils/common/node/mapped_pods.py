@@ -15,8 +15,9 @@ from ansible.module_utils.common.validation import check_type_dict, check_type_l
 
 from ....module_utils.cluster.kinds import names_of_pods
 from ....module_utils.felix.floating_ips.named_pods import passing_name_warnings, stale_warnings
-from ....module_utils.felix.floating_ips.objects import FloatingIP, NamedMapping, named_mappings, read_mappings
+from ....module_utils.felix.floating_ips.objects import NamedMapping, named_mappings, read_mappings
 from ....module_utils.messages import one_line, printable
+from ....module_utils.own_table.floating_ip import FloatingIP
 from ....module_utils.pods.cluster_pods import ClusterPods
 from ..cluster.saved_pods import saved_cluster_pods
 
@@ -40,7 +41,8 @@ class MappedPods:
 
     def arguments(self) -> dict[str, Any]:
         """Return what the module needs besides its options."""
-        pods = {name: list(self._index.find(name)) for name in names_of_pods(self._mappings)}
+        pods = {name: [*self._index.find(name), self._index.uids.get(name, "")]
+                for name in names_of_pods(self._mappings)}
         if not pods:
             return {}
         addresses = [address for address, name in self._index.names_by_address().items()

@@ -25,12 +25,14 @@ from ....module_utils.reconcile.result import (
     HELD_ADDRESSES,
     LEFT_NODES,
     LOCKOUTS,
+    NAMED_PODS,
     OBSTACLE,
     OLDER_OBJECTS,
     OWN_SHA256,
     REMOVES_ALL,
     RUNNING_PROGRAMS,
     SAME_OBJECTS,
+    SHA256_BESIDE_PODS,
     SUMMARY,
 )
 from ....module_utils.reconcile.writer_change import WRITER_CHANGE
@@ -96,7 +98,8 @@ def recordable(result: Mapping[str, Any]) -> dict[str, Any]:
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
-               LOCKOUTS, HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE)
+               LOCKOUTS, HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE,
+               NAMED_PODS, SHA256_BESIDE_PODS)
     public = {key: value for key, value in result.items() if key not in private}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}

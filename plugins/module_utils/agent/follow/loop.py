@@ -1,0 +1,78 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the sources of events share in the loop of ``follow.py``: the wait, the lock, and the updates of the modules."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Sequence
+from typing import Protocol
+
+from ...netfilter.errors import NetfilterError
+from ...pods.local import LocalPod
+from ...state_dir import StateDir
+from ..last_applied import Configuration
+from ..lock import LockedError
+from .garbage import GarbageCollector
+from .resources import Objects
+from .updater import ModuleUpdater, Updated
+
+Log = Callable[[str], None]
+
+
+class EventSource(Protocol):
+    """Something whose changes cause updates. Its threads notify ``Loop.changed``."""
+
+    def start(self) -> None:
+        """Begin to watch. Raises ``NetfilterError``."""
+
+    def seconds_until_due(self) -> float:
+        """Return how long :meth:`step` has nothing to do, unless an event arrives."""
+
+    def step(self) -> None:
+        """Do what is due. This is called at least once a second."""
+
+    def stop(self) -> None:
+        """Save what the next process needs."""
+
+
+class Loop:
+    """The state of the program."""
+
+    def __init__(self, state_dir: StateDir, log: Log) -> None:
+        self.state_dir, self.log = state_dir, log
+        self.changed, self.stopped = threading.Condition(), threading.Event()
+        self.updaters: dict[str, ModuleUpdater] = {}
+        self.garbage = GarbageCollector()
+        #: The error of each module. That of a whole update has an empty name.
+        self.errors: dict[str, str] = {}
+
+    def give_up_if_stopped(self) -> None:
+        """Raise ``LockedError`` to end the wait for the lock."""
+        if self.stopped.is_set():
+            raise LockedError("the update is left out, because another program holds the lock")
+
+    def update(self, configuration: Configuration, objects: Objects | None, compare: bool,
+               pods: Sequence[LocalPod] | None = None) -> tuple[Updated | None, str]:
+        """Return the result of ``ModuleUpdater.update``, and the error if that has failed. Needs the lock."""
+        module = configuration.module
+        updater = self.updaters.setdefault(module, ModuleUpdater(self.state_dir, module, self.log))
+        try:
+            updated = updater.update(configuration, objects, compare, pods)
+        except (NetfilterError, ValueError) as error:
+            return None, f"NOT updated: {error}"
+        except KeyError as error:
+            return None, f"NOT updated: the last-applied configuration lacks the option {error}. Apply it again"
+        if updated and updated.summary:
+            self.log(f"{module}: {updated.summary} in {updated.seconds:.2f} s")
+        return updated, ""
+
+    def report(self, module: str, error: str) -> None:
+        """Log an error of a module, and its end, once."""
+        if error != self.errors.get(module, ""):
+            self.log(f"{module}: {error or 'updated again'}".lstrip(": "))
+        if error:
+            self.errors[module] = error
+        else:
+            self.errors.pop(module, None)

@@ -1,0 +1,132 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The configurations whose rules change with the pods of the node, for the follower, healing and rollbacks.
+
+A task without ``remember`` stores no last-applied configuration. If its entries name pods, it leaves the same content
+in a runtime file, so that they follow these pods until the next reboot.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
+from typing import TYPE_CHECKING
+
+from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE
+from ..pods.records import read_pod_record
+from ..runtime_files import FOLLOW_PODS, UNSTORED, is_running, read_runtime_file, write_runtime_file
+from ..state_dir import FOLLOW, StateDir
+from ..stored.format import StateError
+from ..stored.formats import LAST_APPLIED
+from .commit_confirm.guard import configurations_in_force
+from .last_applied import Configuration
+from .lock import locked
+from .own_entries import has_pod_names
+
+if TYPE_CHECKING:
+    from ..node_state.state import NodeState
+    from ..pods.local import LocalPod
+
+POD_MODULES = (FLOATING_IP_MODULE, EGRESS_MODULE)
+#: Seconds that a run gives the follower for a pod that has just come or gone, and for the end of an update.
+_FOLLOWING_TIME, _LOCK_TIME = 3.0, 10.0
+_RETRY_SECONDS = 0.03
+
+
+def read_unstored(state_dir: StateDir, module: str) -> Configuration:
+    """Return the configuration of a task that has stored none. It has no ``params`` if there is none."""
+    content = read_runtime_file(UNSTORED.format(module))
+    if content.get("state_dir") == state_dir.path:
+        # A damaged file counts as none, like all files in /run.
+        with suppress(StateError, KeyError):
+            return Configuration.from_json(LAST_APPLIED.read(content["configuration"], module), module, module)
+    return Configuration(module, None)
+
+
+def write_unstored(state_dir: StateDir, configuration: Configuration) -> None:
+    """Replace that configuration. One without ``params`` is removed."""
+    content = {"state_dir": state_dir.path, "configuration": LAST_APPLIED.stamp(configuration.to_json())}
+    write_runtime_file(UNSTORED.format(configuration.module), {} if configuration.params is None else content)
+
+
+def names_pods(configuration: Configuration | None) -> bool:
+    """Return whether the entries of a configuration name pods."""
+    return configuration is not None and has_pod_names(configuration.params or {})
+
+
+def pod_configurations(state_dir: StateDir) -> list[Configuration]:
+    """Return the configurations in force whose rules depend on pods or addresses. Raises ``StateError``."""
+    in_force = {configuration.module: configuration for configuration in configurations_in_force(state_dir)}
+    configurations = [in_force.get(module) or read_unstored(state_dir, module) for module in POD_MODULES]
+    return [configuration for configuration in configurations if configuration.params is not None
+            and (read_pod_record(configuration.module) or names_pods(configuration))]
+
+
+def needs_follower(state_dir: StateDir) -> bool:
+    """Return whether rules must change as soon as a pod comes or goes. Raises ``StateError``."""
+    return any(names_pods(configuration) or read_pod_record(configuration.module).get("held")
+               for configuration in pod_configurations(state_dir))
+
+
+def has_pod_follower() -> bool:
+    """Return whether a program follows the pods of this node."""
+    return is_running(FOLLOW_PODS) or is_running(FOLLOW)
+
+
+def is_outdated(module: str, pods: Sequence[LocalPod]) -> bool:
+    """Return whether the rules of a module in ``pod_configurations`` may have other pods. Raises ``NetfilterError``."""
+    # Healing loads this only on nodes with such entries.
+    from ..pods.lookup import has_other_pods
+
+    try:
+        return has_other_pods(read_pod_record(module), pods)
+    except (KeyError, TypeError, AttributeError):
+        return True
+
+
+def with_present_markers(configuration: Configuration) -> Configuration:
+    """Return a configuration with the markers that its rules have with the present pods."""
+    return configuration._replace(markers=read_pod_record(configuration.module).get("markers", configuration.markers))
+
+
+@contextmanager
+def between_pod_updates(node: NodeState, lock: Callable[[], AbstractContextManager[object]]) -> Iterator[None]:
+    """Hold a lock while the rules have the pods of a node state. A pod that is just starting is then no difference.
+
+    If the follower does not catch up, the node state has the present pods, and the difference is real.
+    """
+    modules = [module for module in POD_MODULES if read_pod_record(module)]
+    if not (modules and has_pod_follower()):
+        with lock():
+            yield
+        return
+    from ..pods.local import LOCAL_PODS, PodReader
+
+    deadline = time.monotonic() + _FOLLOWING_TIME
+    while True:
+        with lock():
+            pods = PodReader().read()
+            if time.monotonic() > deadline or not any(is_outdated(module, pods) for module in modules):
+                node.facts[LOCAL_PODS.key] = pods
+                yield
+                return
+        time.sleep(_RETRY_SECONDS)
+
+
+def read_rules_with_pods(state_dir: StateDir, node: NodeState) -> None:
+    """Give a new node state its pods, and the rules that belong to them. Whoever compares these reports an error."""
+    if not (any(map(read_pod_record, POD_MODULES)) and has_pod_follower() and state_dir.exists()):
+        return
+    from ..pods.local import LOCAL_PODS
+    from ..reconcile.node_rules import read_node_rules
+
+    if LOCAL_PODS.key in node.facts:
+        return
+    with suppress(NetfilterError), between_pod_updates(node, lambda: locked(state_dir, None, _LOCK_TIME)):
+        for family in node.families():
+            node.own_table(family)
+            if read_pod_record(FLOATING_IP_MODULE):
+                read_node_rules(node, family)
