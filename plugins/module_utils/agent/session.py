@@ -175,6 +175,10 @@ class _Session:
         self._context.warnings += about_families
         if self._older_objects:
             self._context.warnings.append(older_warning(self._older_objects))
+        return self._for_controller(result)
+
+    def _for_controller(self, result: RunResult) -> RunResult:
+        options = self._options
         if options.check_mode:
             result = self._of_check(self._with_review(result))
         elif not self._context.may_write:

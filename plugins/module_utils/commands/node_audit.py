@@ -149,8 +149,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
             nodes = [open_saved(path) if open_saved else SavedState(path, skips_bad_files=True)]
         for node in nodes if request.workloads else ():
             node.facts.setdefault(WORKLOADS.key, request.workloads)
-        if fault := nodes[-1].read(POD_FOLLOWER):
-            notes.append(PODS_NOT_FOLLOWED.finding(fault).to_json())
+        notes += _pod_follower_findings(nodes[-1])
         audits += audit_with_expectations(comparisons, list(map(Read, nodes, request.starts)), changes,
                                           request.expectations, expects_changes=not request.states)
     differing = [audited for audited in audits if audited.result.changed]
@@ -167,6 +166,11 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         state=compress(capture(kernel, MORE_PARTS)) if request.keep_state else b"")
 
 
+def _pod_follower_findings(node: NodeState) -> list[dict[str, Any]]:
+    fault = node.read(POD_FOLLOWER)
+    return [PODS_NOT_FOLLOWED.finding(fault).to_json()] if fault else []
+
+
 def _own_rollbacks(request: AuditRequest) -> list[dict[str, Any]]:
     """Return a finding for each rollback of this node that no command has reported."""
     paths = {params["state_dir"] for params in request.modules.values() if not (params["saves"] or request.states)}
@@ -181,15 +185,20 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
             from ..audit.expected.clients import note_pods
             note_pods(kernel)
         kernel.facts[FOLLOWER.key] = read_follower(kernel, state_dirs[0] if state_dirs else request.state_dir)
-        if with_pods := [params for name, params in request.modules.items() if name in POD_MODULES
-                         and not params["saves"] and (has_pod_names(params) or has_own_entries(params))]:
-            read_pods_of_entries(kernel, with_pods[0]["state_dir"])
+        _add_pods_of_entries(kernel, request)
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
     if request.health_ports:
         ask_health_checks(kernel, request.health_ports)
     if request.pods:
         read_pods(kernel, request.pods)
+
+
+def _add_pods_of_entries(kernel: KernelState, request: AuditRequest) -> None:
+    for name, params in request.modules.items():
+        if name in POD_MODULES and not params["saves"] and (has_pod_names(params) or has_own_entries(params)):
+            read_pods_of_entries(kernel, params["state_dir"])
+            return
 
 
 def audit_with_expectations(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Changes,

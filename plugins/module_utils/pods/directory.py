@@ -88,10 +88,13 @@ class PodDirectory:
             return []
         if holder and (holder.name or (holder.uid and pod.uid)):
             return []
-        cookie = holder.cookie if holder else 0
+        if not self._bind(pod, holder.cookie if holder else 0):
+            return []
+        return [address for address in pod.addresses if self._by_address.get(address) is holder]
+
+    def _bind(self, pod: SelectedPod, cookie: int) -> bool:
+        """Bind a pod to a namespace if that is allowed. Return whether it is bound to it."""
         is_final = self.bindings.get(pod.key) and (pod.uid or self._binding == Binding.UNSEEN)
         if self._binding != Binding.NONE and not is_final:
             self.bindings[pod.key] = cookie
-        if self.bindings.get(pod.key) != cookie:
-            return []
-        return [address for address in pod.addresses if self._by_address.get(address) is holder]
+        return self.bindings.get(pod.key) == cookie

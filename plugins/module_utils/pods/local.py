@@ -17,7 +17,7 @@ from ..netfilter.kernel.routes import PAIRS
 from ..node_state.part import Part
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
-from .names import POD_LINK, CniCache, PodName, has_folders, names_in_logs
+from .names import POD_LINK, CniCache, PodName, has_kubelet, names_in_logs
 
 
 class LocalPod(NamedTuple):
@@ -39,6 +39,11 @@ class _Sandbox(NamedTuple):
     on_link: Sequence[str] | None
     uid: str = ""
     name: PodName = PodName("", "", 0)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether the CNI is done with it: it has left its result, or the first process runs."""
+        return bool(self.name.addresses or (self.name.name and self.uid and self.on_link))
 
     @property
     def pod_addresses(self) -> Sequence[str]:
@@ -74,14 +79,9 @@ class PodReader:
             sandboxes = [*self._complete.values(), *self._with_names(new, pids)]
         except OSError as error:
             raise NetfilterError(f"the pods of the node could not be found: {error.strerror or error}") from None
-        holders = Counter(address for sandbox in sandboxes if sandbox.uid or sandbox.name.name
-                          for address in sandbox.pod_addresses)
-        shared = {address for address, count in holders.items() if count > 1}
-        # The CNI may still add the address of the second family, unless its result is there.
-        self._complete = {sandbox.inode: sandbox for sandbox in sandboxes
-                          if sandbox.name.addresses or (sandbox.name.name and sandbox.uid and sandbox.on_link)}
+        self._complete = {sandbox.inode: sandbox for sandbox in sandboxes if sandbox.is_complete}
         self.has_all_in_cache = bool(sandboxes) and all(sandbox.name.addresses for sandbox in sandboxes)
-        if shared:
+        if shared := _shared_addresses(sandboxes):
             sandboxes = _without_abandoned(sandboxes, shared, pids or pids_by_namespace())
         return [LocalPod(sandbox.cookie, sandbox.uid or sandbox.name.uid, sandbox.pod_addresses, sandbox.name.name)
                 for sandbox in sorted(sandboxes, key=lambda sandbox: (sandbox.name.created, sandbox.cookie))]
@@ -104,6 +104,12 @@ def _read_sandbox(namespace: int, addresses: list[str]) -> _Sandbox:
     return _Sandbox(os.fstat(namespace).st_ino, namespace_cookie(), addresses, global_addresses(POD_LINK))
 
 
+def _shared_addresses(sandboxes: Sequence[_Sandbox]) -> set[str]:
+    holders = Counter(address for sandbox in sandboxes if sandbox.uid or sandbox.name.name
+                      for address in sandbox.pod_addresses)
+    return {address for address, count in holders.items() if count > 1}
+
+
 def _without_abandoned(sandboxes: Sequence[_Sandbox], shared: set[str],
                        pids: Mapping[int, Sequence[str]]) -> list[_Sandbox]:
     """Leave out each sandbox without a process whose address the CNI has given away again."""
@@ -114,8 +120,8 @@ def _shows_names(node: NodeState) -> bool:
     pods = node.read(LOCAL_PODS)
     if any(pod.name or pod.uid for pod in pods):
         return any(pod.name for pod in pods)
-    # A machine that has not joined yet has neither the folders nor anything that could be a pod.
-    return has_folders() or not (pods or any(link.kind in PAIRS for link in node.read(NETWORK).links.values()))
+    # A machine that has not joined yet has neither a kubelet nor anything that could be a pod.
+    return has_kubelet() or not (pods or any(link.kind in PAIRS for link in node.read(NETWORK).links.values()))
 
 
 LOCAL_PODS: Part[list[LocalPod]] = Part("local pods", "pods", read=lambda _node: PodReader().read(),

@@ -24,6 +24,8 @@ from ..netfilter.rules.addresses import parse_address
 LOG_FOLDER = "/var/log/pods"
 #: The second one is that of cri-dockerd.
 CACHE_FOLDERS = ("/var/lib/cni/results", "/var/lib/cni/cache/results")
+#: Each kubelet creates this folder. Podman also has the cache of the CNI.
+_KUBELET_FOLDER = "/var/log/containers"
 #: All runtimes give this name to the link of a pod in the cluster's network.
 POD_LINK = "eth0"
 
@@ -47,9 +49,9 @@ class _CniResult(NamedTuple):
     namespace_path: str
 
 
-def has_folders() -> bool:
-    """Return whether a kubelet or a container runtime has created one of the sources."""
-    return any(os.path.isdir(node_path(folder)) for folder in (LOG_FOLDER, *CACHE_FOLDERS))
+def has_kubelet() -> bool:
+    """Return whether a kubelet has run on this node."""
+    return any(os.path.isdir(node_path(folder)) for folder in (LOG_FOLDER, _KUBELET_FOLDER))
 
 
 def names_in_logs(uids: Collection[str]) -> dict[str, PodName]:

@@ -47,6 +47,7 @@ LOCK = ("-w", "30")
 Result = dict[str, Any]
 T = TypeVar("T")
 _IPV6_SETTINGS = Path("/proc/sys/net/ipv6/conf")
+_RUNTIME_FOLDER = Path("/run/nodenet")
 
 # Each module runs in a fork of this process, and would repeat this work: a fifth of its time.
 result_cache._code_version()
@@ -76,8 +77,21 @@ class Node:
         self._in_namespace(lambda: (_IPV6_SETTINGS / "default/accept_dad").write_text("0"))
 
     def close(self) -> None:
-        """Delete the namespace."""
+        """Delete the namespace, and end the service that follows its pods."""
+        if any(_RUNTIME_FOLDER.glob("pods-status-*")):
+            for pid in self.pod_followers():
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)
         _run(["ip", "netns", "del", self.name])
+
+    def pod_followers(self) -> list[int]:
+        """Return the processes of ``nodenet.pyz follow --pods`` in the namespace."""
+        pids = []
+        for pid in _run(["ip", "netns", "pids", self.name]).split():
+            with contextlib.suppress(OSError):
+                if Path(f"/proc/{pid}/cmdline").read_bytes().endswith(b"follow\0--pods\0"):
+                    pids.append(int(pid))
+        return pids
 
     # --- commands ---
 

@@ -106,8 +106,7 @@ class ModuleUpdater:
         ``pods``: those of the node, if they are the reason of the update.
         """
         started = time.monotonic()
-        needed = ({kind: objects[kind] for kind in kinds_of(configuration) if kind in objects}
-                  if objects is not None and follows_cluster(configuration) else None)
+        needed = _needed_objects(configuration, objects)
         new_input = configuration, needed, local_addresses()
         if not compare and pods is None and self._input == new_input:
             return None
@@ -216,6 +215,12 @@ class ModuleUpdater:
                      other_backend_fingerprint(one.tool.family, one.tool.backend)) for one in self._rules]
         except OSError:
             return []
+
+
+def _needed_objects(configuration: Configuration, objects: Objects | None) -> Objects | None:
+    if objects is None or not follows_cluster(configuration):
+        return None
+    return {kind: objects[kind] for kind in kinds_of(configuration) if kind in objects}
 
 
 def _summary(done: RunResult) -> str:
