@@ -18,8 +18,8 @@ from typing import NamedTuple
 from ..messages import first_names
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.rules.addresses import family_of
+from ..pods.selection import ANY_POD
 from .expectation import (
-    ALL_PODS,
     CLUSTER_IP,
     LOAD_BALANCER,
     NODE_PORT,
@@ -68,6 +68,8 @@ class Viewpoint(NamedTuple):
     with_node_ports: Sequence[str] = ()
     #: The addresses in ``named_pods`` that the objects have on this node, and whose pods are gone.
     ended_pods: Collection[str] = ()
+    #: The part of ``named_pods`` that the node itself shows, with all names that it was asked for.
+    own_pods: Mapping[str, Sequence[str]] = {}
 
 
 class ExpectedConnection(NamedTuple):
@@ -89,6 +91,8 @@ class ExpectedConnection(NamedTuple):
     is_bound: bool = False
     #: The only addresses that may get the connection; empty for any.
     receivers: Sequence[str] = ()
+    #: Whether the node shows that it lacks the pod that must get the connection.
+    ends_elsewhere: bool = False
     #: Whether nothing says at which node it arrives. It then concerns the nodes that translate its destination.
     arrives_anywhere: bool = False
     #: The other nodes to which the health check of a load balancer leads it instead.
@@ -118,14 +122,25 @@ class ConnectionFinder:
             return []
         if PODS in clients and expectation.needs_running_pods:
             clients[PODS] = self._running(clients[PODS])
-        receivers = self.addresses_of(expectation.reaches) if expectation.reaches else ()
+        receivers, ends_elsewhere = self._receivers(expectation.reaches), self._lacks(expectation.reaches)
         is_bound = bool(as_network(expectation.source))
-        connections = [destination._replace(client=client, source=source, receivers=receivers, is_bound=is_bound)
+        connections = [destination._replace(client=client, source=source, receivers=receivers, is_bound=is_bound,
+                                            ends_elsewhere=ends_elsewhere)
                        for destination in self.destinations(expectation, is_outside=clients.keys() == {OUTSIDE})
                        for client, sources in clients.items() for source in of_family(sources, destination.family)]
         if not connections:
             raise Unresolved("source and destination have no addresses in the same family")
         return [placed for connection in connections for placed in self._placed(connection, expectation, other_hosts)]
+
+    def _lacks(self, pod: str) -> bool:
+        """Return whether the node shows that it has no pod with a name."""
+        return pod in self._view.own_pods and not self._view.own_pods[pod]
+
+    def _receivers(self, pod: str) -> Sequence[str]:
+        """The controller adds the addresses that only the node of a pod knows."""
+        if not pod or self._lacks(pod):
+            return self._view.named_pods.get(pod, ())
+        return self.addresses_of(pod)
 
     def _clients(self, source: str) -> dict[str, Sequence[str]]:
         """Return the addresses of each kind of client, without those of other nodes."""
@@ -138,9 +153,9 @@ class ConnectionFinder:
             return {PODS: self._sample_pods}
         if source in (NODES, view.node):
             return {NODES: _first_of_each_family(view.addresses)}
-        if source in layout.nodes:
+        if source in layout.nodes or self._lacks(source):
             return {}
-        if source.endswith(ALL_PODS):
+        if source.endswith(ANY_POD):
             return {PODS: [address for address in self.addresses_of(source) if self.node_of(address) == view.node]}
         if as_network(source) and not as_address(source):
             return self._clients_in(source)
@@ -165,7 +180,8 @@ class ConnectionFinder:
         may_be_node = not (self._layout.nodes or addresses or "/" in source or source == OUTSIDE)
         if source in self._layout.nodes or may_be_node:
             nodes.add(source)
-        return source in (PODS, NODES) or bool(nodes - {self._view.node})
+        may_be_pod = source in self._view.own_pods and (source.endswith(ANY_POD) or self._lacks(source))
+        return source in (PODS, NODES) or may_be_pod or bool(nodes - {self._view.node})
 
     @cached_property
     def _sample_pods(self) -> list[str]:
@@ -195,7 +211,8 @@ class ConnectionFinder:
 
     def node_of(self, address: str) -> str:
         """Return the node that has an address, or has it for its pods; empty if none has."""
-        is_own = address in self._view.addresses or address in self._view.pods
+        is_own = (address in self._view.addresses or address in self._view.pods
+                  or any(address in own for own in self._view.own_pods.values()))
         return self._view.node if is_own else self._layout.node_of(address)
 
     def addresses_of(self, pod: str) -> Sequence[str]:
@@ -204,9 +221,12 @@ class ConnectionFinder:
             return [pod]
         if addresses := self._view.named_pods.get(pod):
             return addresses
-        is_namespace = pod.endswith(ALL_PODS)
+        is_namespace = pod.endswith(ANY_POD)
         if self._view.has_all_pods or (is_namespace and pod in self._view.named_pods):
             raise Unresolved(f"the cluster has no running pod {pod}", lacks_pods=True)
+        if self._lacks(pod):
+            raise Unresolved(f"this node has no pod {pod}, and only an export of the Pods shows those of others",
+                             is_certain=False)
         if is_namespace:
             raise Unresolved(f"the objects lack the Pods of {pod}. Export them", is_certain=False)
         raise Unresolved(f"the objects lack the pod {pod}. Export the Pods, or give its address", is_certain=False)
@@ -330,7 +350,7 @@ class ConnectionFinder:
                          expectation: Expectation) -> Iterator[ExpectedConnection]:
         owner = self.node_of(connection.address)
         place = owner or (self.node_of(connection.receivers[0]) if connection.receivers else "")
-        if expectation.via or place in ("", self._view.node):
+        if expectation.via or place == self._view.node or not (place or connection.ends_elsewhere):
             yield connection._replace(needs_translation=connection.needs_translation or not owner,
                                       arrives_anywhere=not (expectation.via or place))
 

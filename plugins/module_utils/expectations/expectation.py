@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
@@ -15,10 +15,11 @@ from ..cluster.fields import is_name
 from ..messages import first_names, short_repr
 from ..netfilter.model import FAMILIES
 from ..netfilter.rules.addresses import family_of
+from ..pods.selection import ANY_POD, names_pods
 
 PODS, NODES, OUTSIDE = "pods", "nodes", "outside"
 #: The value of ``seen_as`` for the client's own address, and the end of a source that stands for a whole namespace.
-KEEP, ALL_PODS = "keep", "/*"
+KEEP = "keep"
 CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP = "cluster_ip", "node_port", "load_balancer", "external_ip"
 _FRONTENDS = (CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP)
 _KINDS = {"service": "Service", "svc": "Service", "pod": "Pod"}
@@ -111,8 +112,14 @@ class Expectation(NamedTuple):
 
     @property
     def is_of_namespace(self) -> bool:
-        """Whether ``from`` is NAMESPACE/*."""
-        return self.source.endswith(ALL_PODS)
+        """Whether ``from`` is NAMESPACE/* or NAMESPACE/BEGINNING*."""
+        return self.source.endswith(ANY_POD)
+
+    def pod_names(self, services: Container[str]) -> list[str]:
+        """Return its texts that name pods, in a cluster with these Services."""
+        target = self.target
+        to_pod = target.name if target.kind == "Pod" or (not target.kind and target.name not in services) else ""
+        return [text for text in (self.source, self.reaches, to_pod) if "/" in text and not as_network(text)]
 
     @property
     def needs_running_pods(self) -> bool:
@@ -159,8 +166,7 @@ def _is_node(text: str) -> bool:
 
 
 def _is_source(text: str) -> bool:
-    is_namespace = text.endswith(ALL_PODS) and is_name(text.removesuffix(ALL_PODS)) and "." not in text
-    return is_namespace or _is_node(text) or _is_object(text) or bool(as_network(text))
+    return names_pods(text) or _is_node(text) or _is_object(text) or bool(as_network(text))
 
 
 def _is_seen_address(text: str) -> bool:

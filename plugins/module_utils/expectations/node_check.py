@@ -48,7 +48,7 @@ from .results import (
 )
 from .tracing import FamilyTracer
 from .tunnels import describe_links
-from .viewpoint import viewpoint_of, with_ended_pods, with_node_ports
+from .viewpoint import viewpoint_of, with_node_ports, with_own_pods
 from .written_services import WrittenServices
 
 #: If each node is a sender, each follows its connections only to so many others, which come next by name.
@@ -84,7 +84,7 @@ class NodeCheck:
         self._node = request.node_among(self._layout.nodes, whole.node.hostname())
         self._view = with_node_ports(viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request),
                                      [side for change in whole.changes for side in (change.before, change.after)])
-        self._view = with_ended_pods(self._view, whole.node, request)
+        self._view = with_own_pods(self._view, whole.node, request, self._layout.services)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if (before := self._old_objects(objects)) is not None:
             old = ClusterLayout(before, request.pods)
@@ -106,7 +106,8 @@ class NodeCheck:
         """Return the answer for the controller."""
         paths = NodePaths((), self._node, self._view.addresses, node_count=len(self._layout.nodes),
                           is_first_write=self._is_first_write, is_retired=self._request.is_retired,
-                          released=sorted(self._whole.node.facts.get(RELEASED, ())))
+                          released=sorted(self._whole.node.facts.get(RELEASED, ())),
+                          own_pods=[(name, address) for name, own in self._view.own_pods.items() for address in own])
         try:
             return self._with_arrivals(paths._replace(entries=self._entries()))
         except NetfilterError as error:

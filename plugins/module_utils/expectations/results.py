@@ -257,6 +257,8 @@ class NodePaths(NamedTuple):
     #: The floating IPs that lose their rule because their pod has left the node.
     released: Sequence[str] = ()
     is_retired: bool = False
+    #: Name and address for the pods that the entries name, and that the node itself shows.
+    own_pods: Sequence[Sequence[str]] = ()
 
 
 _TYPE = "@"

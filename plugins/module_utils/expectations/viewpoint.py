@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence
 from contextlib import suppress
 from ipaddress import ip_interface
 
@@ -15,10 +15,10 @@ from ..netfilter.model import FAMILIES
 from ..node_state.local_pods import absent_pods
 from ..node_state.parts.network import Network
 from ..node_state.state import NodeState
-from ..pods.directory import Binding
-from ..pods.local import LOCAL_PODS
+from ..pods.directory import Binding, PodDirectory
+from ..pods.local import LOCAL_PODS, SHOWS_NAMES
 from ..pods.lookup import directory_of
-from ..pods.selection import SelectedPod
+from ..pods.selection import ANY_POD, SelectedPod, selects
 from ..reconcile.family_rules import outer_links
 from ..trace.compare.frontends import has_proxy_rules, node_port_addresses
 from ..trace.compare.surroundings import Surroundings
@@ -56,18 +56,34 @@ def viewpoint_of(network: Network, layout: ClusterLayout, node: str, request: Ex
     return Viewpoint(node, list(dict.fromkeys(addresses)), pods, outside, request.named_pods, request.has_all_pods)
 
 
-def with_ended_pods(view: Viewpoint, node: NodeState, request: ExpectationRequest) -> Viewpoint:
-    """Add the addresses of clients that the node no longer has there. ``egress_nat`` decides that in the same way."""
-    own = [pod for pod in map(SelectedPod._make, request.named_clients) if pod.node == view.node]
-    if not own:
-        return view
-    addresses = {address for pod in own for address in pod.addresses}
+def with_own_pods(view: Viewpoint, node: NodeState, request: ExpectationRequest, services: Container[str]) -> Viewpoint:
+    """Let the pod directory overrule the objects for the pods of this node, as it does for the entries."""
+    names = {name for entry in request.all_entries for name in entry.expectation.pod_names(services)}
+    clients = [pod for pod in map(SelectedPod._make, request.named_clients) if pod.node == view.node]
+    addresses = {address for pod in clients for address in pod.addresses}
     with suppress(NetfilterError):
-        if node.is_live and node.read(LOCAL_PODS):
+        if names and node.has(LOCAL_PODS) and node.read(SHOWS_NAMES):
+            return _with_named_pods(view, directory_of(node, Binding.WITHOUT_UID), request, names, clients)
+        if clients and node.is_live and node.read(LOCAL_PODS):
             directory = directory_of(node, Binding.WITHOUT_UID)
-            present = (directory.addresses_of(pod.name, [pod]) for pod in own)
+            present = (directory.addresses_of(pod.name, [pod]) for pod in clients)
             return view._replace(ended_pods=addresses.difference(*present))
-    return view._replace(ended_pods={*absent_pods(node, sorted(addresses), needs_all=True)})
+    return view._replace(ended_pods={*absent_pods(node, sorted(addresses), needs_all=True)}) if clients else view
+
+
+def _with_named_pods(view: Viewpoint, directory: PodDirectory, request: ExpectationRequest, names: Iterable[str],
+                     clients: Sequence[SelectedPod]) -> Viewpoint:
+    own_pods, named_pods = {}, dict(view.named_pods)
+    for name in sorted(names):
+        exported = request.named_pods.get(name, ())
+        here = [address for address in exported if request.pods.get(address) == view.node]
+        pods = [pod for pod in clients if selects(name, pod.name)] or [SelectedPod(name, "", here, "")]
+        own = own_pods[name] = directory.addresses_of(name, pods)
+        if own and not name.endswith(ANY_POD):
+            named_pods[name] = own
+        elif own or exported:
+            named_pods[name] = [*own, *(address for address in exported if address not in here)]
+    return view._replace(named_pods=named_pods, own_pods=own_pods)
 
 
 def _own_networks(network: Network, family: str, outer: Sequence[str]) -> Iterator[str]:

@@ -26,6 +26,7 @@ from ...netfilter.errors import NetfilterError
 from ...node_state.local_pods import absent_pods
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
+from ...pods.local import SHOWS_NAMES
 from ...reconcile.owner import processes_of
 from ...reconcile.whole_run import JointChange
 from ...trace.compare.frontends import has_proxy_rules
@@ -111,6 +112,12 @@ def _trace(audits: Sequence[ModuleAudit], order: ExpectationOrder, objects: Node
         whole.follow(plan)
     request, layout = objects.with_pods(node), objects.layout
     paths = NodeCheck(whole, request, RunObjects(objects.items)).paths()
+    if node.read(SHOWS_NAMES):
+        # The trace has had the present pods of this node. Those of others can still be old.
+        own = {name for name, _address in paths.own_pods}
+        request = request._replace(has_all_pods=False, named_pods={
+            name: addresses for name, addresses in request.named_pods.items()
+            if name not in own and objects.node_name not in map(layout.node_of, addresses)})
     doubts = EntryDoubts(node, layout, request, _audited_input(audits, order, objects, whole, lacks_changes))
     of_entries = [doubt for entry in request.all_entries for doubt in doubts.of(entry.expectation)]
     return TracedEntries(as_json(paths), of_entries, list(plans)), _suspects(audits, paths, doubts)

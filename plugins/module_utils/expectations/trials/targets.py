@@ -20,7 +20,7 @@ from ..connections import ConnectionFinder, ExpectedConnection, Unresolved
 from ..expectation import CLUSTER_IP, NODE_PORT, NODES, OUTSIDE, PODS, Expectation, as_address, as_network
 from ..layout import ClusterLayout, RunObjects, is_within, of_family
 from ..results import ExpectationRequest, RequestedEntry
-from ..viewpoint import viewpoint_of, with_ended_pods, with_node_ports
+from ..viewpoint import viewpoint_of, with_node_ports, with_own_pods
 from .records import EntryTargets, TrialSet, TrialTarget
 
 #: Of all nodes, or all pods of a headless Service, a node tries so many: its own, then those of the next nodes by name.
@@ -43,7 +43,7 @@ class TargetFinder:
         # Without readable rules, the first address is tried. The result says so if it does not work before the write.
         with suppress(NetfilterError):
             self._view = with_node_ports(self._view, [read_all_rules(node, family)[0] for family in families])
-        self._view = with_ended_pods(self._view, node, request)
+        self._view = with_own_pods(self._view, node, request, self._layout.services)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if objects.before is not None:
             self._old = ConnectionFinder(ClusterLayout(objects.before, request.pods), self._view)

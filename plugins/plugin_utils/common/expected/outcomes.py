@@ -30,7 +30,7 @@ from itertools import filterfalse
 from typing import NamedTuple
 
 from ....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
-from ....module_utils.expectations.results import EntryPaths, Fate, NodePaths, Start
+from ....module_utils.expectations.results import EntryPaths, EntryProblem, Fate, NodePaths, Start
 from ....module_utils.trace.model.ranges import ANY, Ranges, intersect, subtract, union
 from .grades import Grade, Graded, grade_ends, wrong_source
 from .paths import FleetPaths, PathEnd
@@ -88,8 +88,25 @@ class TracedFleet:
         parts: dict[Expectation, dict[str, EntryPaths]] = defaultdict(dict)
         for host, paths in self.hosts.items():
             for entry in paths.entries:
-                parts[entry.expectation][host] = entry
+                parts[entry.expectation][host] = self._with_receivers(entry)
         return parts
+
+    @cached_property
+    def _shown_pods(self) -> Mapping[str, list[str]]:
+        addresses = defaultdict(list)
+        for paths in self.hosts.values():
+            for name, address in paths.own_pods:
+                addresses[name].append(address)
+        return addresses
+
+    def _with_receivers(self, entry: EntryPaths) -> EntryPaths:
+        """The node of the pod in the key ``reaches`` has the last word on its addresses."""
+        pod = entry.expectation.reaches
+        if addresses := self._shown_pods.get(pod):
+            return entry._replace(starts=[start._replace(receivers=tuple(addresses)) for start in entry.starts])
+        if pod and not entry.problems and not all(start.receivers for start in entry.starts):
+            return entry._replace(problems=[EntryProblem(f"no node that was read has the pod {pod}", is_certain=False)])
+        return entry
 
     def ends(self, paths: FleetPaths, host: str, start: Start, is_after: bool) -> list[PathEnd]:
         """Return the ends of a connection. ``is_after``: the side of its first host."""

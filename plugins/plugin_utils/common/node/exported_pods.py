@@ -12,11 +12,11 @@ from typing import Any, NamedTuple
 import ansible.constants as C
 
 from ....module_utils.cluster.lenient import mappings_among, value_at
-from ....module_utils.expectations.expectation import ALL_PODS, Expectation, as_address
+from ....module_utils.expectations.expectation import Expectation, as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
 from ....module_utils.messages import first_names
 from ....module_utils.pods.cluster_pods import ClusterPods
-from ....module_utils.pods.selection import SelectedPod, selected_pods
+from ....module_utils.pods.selection import ANY_POD, SelectedPod, selected_pods
 from ..cluster.file import load_items, no_garbage_collection
 from ..cluster.reduce import ReducedFile
 from ..cluster.saved_pods import saved_cluster_pods
@@ -118,7 +118,7 @@ def named_clients(expectations: Iterable[Expectation], pods: ClusterPods | str) 
 def by_namespace(clients: Mapping[str, Sequence[SelectedPod]]) -> dict[str, list[str]]:
     """Return the addresses of each NAMESPACE/* in a result of :func:`named_clients`."""
     return {source: [address for pod in pods for address in pod.addresses] for source, pods in clients.items()
-            if source.endswith(ALL_PODS)}
+            if source.endswith(ANY_POD)}
 
 
 def pool_networks_in(option: Any) -> list[str]:

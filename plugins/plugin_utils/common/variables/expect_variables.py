@@ -11,9 +11,10 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ....module_utils.expectations.expectation import ALL_PODS, Expectation, read_expectation
+from ....module_utils.expectations.expectation import Expectation, read_expectation
 from ....module_utils.expectations.results import RequestedEntry
 from ....module_utils.messages import short_repr
+from ....module_utils.pods.selection import ANY_POD
 from .entry_lists import EXPECT, parts_of
 
 _MOST_ENTRIES = 500
@@ -43,8 +44,8 @@ def names_namespace(raw: Mapping[str, Any], read: Callable[[str], Any]) -> bool:
     text = str([raw.get(name) for name in (EXPECT, *parts_of(EXPECT, raw))])
     # The task of the host reports an invalid list.
     with suppress(AnsibleError, ValueError):
-        return (ALL_PODS in text or "{{" in text) and any(entry.is_of_namespace
-                                                          for entry in read_expectations(raw, read))
+        return (ANY_POD in text or "{{" in text) and any(entry.is_of_namespace
+                                                         for entry in read_expectations(raw, read))
     return False
 
 
