@@ -32,7 +32,7 @@ FOLLOW_UNSAVED = "follow-unsaved"
 #: How often it has started without loading the cluster or ending in order.
 FOLLOW_STARTS = "follow-starts"
 #: Runs on a node without that program, while entries name pods: ``nodenet.pyz follow --pods``.
-FOLLOW_PODS = "follow-pods"
+FOLLOW_PODS, POD_UNIT = "follow-pods", "nodenet-pods.service"
 #: The errors of the updates for pods. Either program touches this file each second.
 PODS_STATUS = "pods-status"
 #: With the name of a module: the configuration of a task that names pods, and has stored none.

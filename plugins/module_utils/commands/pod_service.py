@@ -19,11 +19,10 @@ from ..agent.lock import locked
 from ..agent.pod_entries import needs_follower
 from ..netfilter.errors import NetfilterError
 from ..reconcile.owner import is_followed_node
-from ..runtime_files import FOLLOW_PODS, PODS_STATUS, is_running, read_runtime_file, write_runtime_file
+from ..runtime_files import FOLLOW_PODS, POD_UNIT, PODS_STATUS, is_running, read_runtime_file, write_runtime_file
 from ..state_dir import LOG, StateDir
 from .node_agent import install
 
-UNIT = "nodenet-pods.service"
 #: Only the program gets SIGTERM, so that a command that writes rules can finish. A tool that hangs is ended first.
 _PROPERTIES = ("Description=Let floating IPs and egress entries follow the pods of this node", "Restart=on-failure",
                "RestartSec=2", "KillMode=mixed", "WatchdogSec=120", "OOMScoreAdjust=-900")
@@ -61,14 +60,14 @@ def _start(state_dir: StateDir) -> None:
             install(state_dir, None, __spec__.loader.sha256)  # type: ignore[union-attr]
     write_runtime_file(PODS_STATUS, {})
     try:
-        start_service(state_dir, UNIT, _PROPERTIES, [agent, "--state-dir", state_dir.path, "follow", "--pods"])
+        start_service(state_dir, POD_UNIT, _PROPERTIES, [agent, "--state-dir", state_dir.path, "follow", "--pods"])
     except NetfilterError:
         # The unit exists while systemd waits to start it again.
         if not _wait(lambda: is_running(FOLLOW_PODS), _END_TIME):
             raise
     if not _wait(lambda: bool(read_runtime_file(PODS_STATUS)), _START_TIME):
-        raise NetfilterError(f"{UNIT} has not started within {_START_TIME:g} seconds. Read its journal, or without "
-                             f"systemd {state_dir.file(LOG)}")
+        raise NetfilterError(f"{POD_UNIT} has not started within {_START_TIME:g} seconds. Read its journal, or "
+                             f"without systemd {state_dir.file(LOG)}")
 
 
 def _wait(condition: Callable[[], bool], seconds: float) -> bool:

@@ -89,9 +89,11 @@ class PodLookup:
         """Write the record of a run that has left its rules, and tell the controller which pods the node has."""
         if not self._context.options.check_mode and self._node.is_live:
             self._write(result)
+        if self._is_agent:
+            return result
         return result._replace(named_pods={
             selector: None if addresses else self.directory.similar_name(selector)
-            for selector, addresses in self._record["addresses"].items() if not self._is_agent and self.shows_names})
+            for selector, addresses in self._record["addresses"].items() if addresses or self.shows_names})
 
     def _write(self, result: RunResult) -> None:
         if self._record["addresses"] and self.directory.bindings != self._node.read(BINDINGS):

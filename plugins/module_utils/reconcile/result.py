@@ -40,6 +40,7 @@ OWN_SHA256 = "nodenet_own_sha256"
 DESIRED_SHA256 = "nodenet_desired_sha256"
 #: ``RunResult.named_pods`` and ``RunResult.sha256_beside_pods``.
 NAMED_PODS, SHA256_BESIDE_PODS = "nodenet_named_pods", "nodenet_sha256_beside_pods"
+STARTS_POD_SERVICE = "nodenet_starts_pod_service"
 #: ``RunResult.older_objects``, and ``RunResult.last_stamp``, from which the controller computes them.
 OLDER_OBJECTS, LAST_STAMP = "nodenet_older_objects", "nodenet_last_stamp"
 #: The result of :func:`edits_in`.
@@ -106,11 +107,13 @@ class RunResult(NamedTuple):
     left_to: str = ""
     #: In a look: the result of that function in ``agent/unread_objects.py``.
     desired_sha256: str = ""
-    #: For a node that shows the names of its pods, by selector: None if it has such a pod. Otherwise the name of a
-    #: similar one, which can be empty.
+    #: By selector: None if the node has such a pod. Otherwise the name of a similar one, which can be empty. A node
+    #: without names of pods has only the first kind.
     named_pods: Mapping[str, str | None] = {}
     #: In a look at entries that name pods: identifies the changes, wherever these pods are.
     sha256_beside_pods: str = ""
+    #: In such a look: whether the write would start the service that follows these pods.
+    starts_pod_service: bool = False
 
     @property
     def changed(self) -> bool:
@@ -145,7 +148,7 @@ class RunResult(NamedTuple):
                   REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts,
                   OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp, OBSTACLE: self.obstacle,
                   DESIRED_SHA256: self.desired_sha256, NAMED_PODS: self.named_pods,
-                  SHA256_BESIDE_PODS: self.sha256_beside_pods}
+                  SHA256_BESIDE_PODS: self.sha256_beside_pods, STARTS_POD_SERVICE: self.starts_pod_service}
         return {key: value for key, value in fields.items() if value}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:

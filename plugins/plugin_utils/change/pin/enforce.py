@@ -16,7 +16,7 @@ from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mapping_in
 from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.messages import first_names
-from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
+from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256, SHA256_BESIDE_PODS
 from ....module_utils.stored.format import StateError
 from ....module_utils.system.end_state import HostItem
 from ...common.cluster.file import load_items
@@ -192,13 +192,13 @@ class EnforcedPlan:
         followed = (self._pinned("followed", host) or {}).get(module)
         if followed is not None:
             yield from self._differences_of_followed(host, module, result, modules, followed)
+        elif self._differs_only_in_pods(host, module, result):
+            yield from self._changed_options(host, module, modules)
         elif planned and not current and self._has_other_rules(host, module, result):
             yield from self._changed_options(host, module, modules) or [
                 f"{module}: the input has changed since the plan, and no longer gives the planned rules"]
         elif self._review:
-            stored = self._review["hosts"].get(host, {}).get(module)
-            texts = unreviewed(stored, self._review["changes"], planned, result) if stored else ["it was not reviewed"]
-            yield from (f"{module}: {text}" for text in texts)
+            yield from _unreviewed(self._review, host, module, planned, result)
         elif current != planned:
             # A node with nothing to change has the planned state, unless other options have dropped the change.
             causes = self._changed_options(host, module, modules)
@@ -207,6 +207,11 @@ class EnforcedPlan:
                 detected = dict(mapping_in(self._pinned("input", host) or {}, module).get("detected", ()))
                 cause = stale_cause(self._has_same_input(host, module, result, modules), detected, result)
                 yield f"{module}: {cause}"
+
+    def _differs_only_in_pods(self, host: str, module: str, result: Mapping[str, Any]) -> bool:
+        """Return whether a module makes the planned edit, wherever the pods are that its entries name."""
+        planned = (self._pinned("beside_pods", host) or {}).get(module)
+        return planned is not None and bool(planned == result.get(SHA256_BESIDE_PODS))
 
     def _has_same_input(self, host: str, module: str, result: Mapping[str, Any],
                         modules: CheckedModules) -> bool | None:
@@ -287,3 +292,10 @@ class EnforcedPlan:
         movable = (outlook or {}).get("before", {}).get(FLOATING_IPS, ())
         texts = first_of(self.shown_losses(host).unshown(node_traffic(results, outlook), is_as_planned, movable), "; ")
         return texts and f"{self._name} did not show these lost connections: {texts}"
+
+
+def _unreviewed(review: Mapping[str, Any], host: str, module: str, planned: str,
+                result: Mapping[str, Any]) -> list[str]:
+    stored = review["hosts"].get(host, {}).get(module)
+    texts = unreviewed(stored, review["changes"], planned, result) if stored else ["it was not reviewed"]
+    return [f"{module}: {text}" for text in texts]

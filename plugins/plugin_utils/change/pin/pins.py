@@ -13,7 +13,7 @@ from typing import Any
 
 from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
-from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256
+from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256, SHA256_BESIDE_PODS
 from ...common.variables.protections import protects_less
 from ...common.variables.settings import KUBE_PROXY, Options, role_variables
 from ...common.variables.variable_table import VARIABLES, Pin
@@ -41,7 +41,7 @@ def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: M
         "options": {module: _pinned_options(module, given) for module, given in options.items()},
         # The rules of these modules change with each pod, so the changes of their options take the place of a hash.
         "followed": {module: option_edits(result) for module, result in results.items() if result.get("followed")},
-        "older": {module: result[OLDER_OBJECTS] for module, result in results.items() if OLDER_OBJECTS in result},
+        "older": _by_module(results, OLDER_OBJECTS), "beside_pods": _by_module(results, SHA256_BESIDE_PODS),
         # On a host without Services, these two hashes take the place of the cluster's.
         "calico": {module: {"rules": result.get(DESIRED_SHA256, ""), "changes": result.get(OWN_SHA256, "")}
                    for module, result in results.items() if module != KUBE_PROXY},
@@ -52,6 +52,10 @@ def pins_of(settings: WindowSettings, options: Mapping[str, Options], results: M
         # The earlier role will have added its rules to the shared chains.
         pins["own_changes"] = {module: result.get(OWN_SHA256, "") for module, result in results.items()}
     return pins
+
+
+def _by_module(results: Mapping[str, Mapping[str, Any]], field: str) -> dict[str, Any]:
+    return {module: result[field] for module, result in results.items() if field in result}
 
 
 def input_pins(sent: Mapping[str, Mapping[str, Any]], results: Mapping[str, Mapping[str, Any]]) -> Pins:

@@ -43,6 +43,7 @@ from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry, EntryKind
 from .expectations import CheckedExpectation, checked_expectations
 from .node_entries import FleetNodes
+from .pod_entries import missing_pod_entries, pod_service_entries
 from .refusal import unused_warnings
 from .summary import summarize
 from .system_entries import system_entries
@@ -162,11 +163,13 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     _add_verdict(fleet, evidence, remarks)
     _add_summary(fleet, alone, evidence, remarks, moving_jumps)
     has_all_hosts = _has_read_all(fleet, has_all_hosts)
-    fleet.entries += [*missing_effect_entries(fleet.verdict, fleet.entries, has_all_hosts),
-                      *redundant_pool_notes(evidence)]
+    modules_by_host = {host: group.modules for host, group in alone.items()}
+    fleet.entries += [*pod_service_entries(modules_by_host),
+                      *missing_effect_entries(fleet.verdict, fleet.entries, has_all_hosts),
+                      *missing_pod_entries(modules_by_host, has_all_hosts), *redundant_pool_notes(evidence)]
     _add_choice(fleet)
     _add_expectations(fleet, has_all_hosts)
-    fleet.entries[:0] = writer_entries({host: group.modules for host, group in alone.items()}, bool(fleet.containers))
+    fleet.entries[:0] = writer_entries(modules_by_host, bool(fleet.containers))
     return fleet
 
 

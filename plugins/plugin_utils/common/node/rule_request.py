@@ -19,7 +19,7 @@ from ....module_utils.cluster.versions import digest, older_objects, older_warni
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
 from ....module_utils.reconcile.node_harm import HARMS, OLDER, NodeHarm
-from ....module_utils.reconcile.result import LAST_STAMP, OLDER_OBJECTS
+from ....module_utils.reconcile.result import LAST_STAMP, NAMED_PODS, OLDER_OBJECTS
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ..cluster.export_versions import noted_stamp, noted_versions
 from ..cluster.host_nodes import node_candidates
@@ -60,7 +60,7 @@ class RuleRequest(NamedTuple):
         warnings = list(result.pop(WARNINGS, None) or ())
         if source and arguments.get("state") != "absent":
             warnings += MappedPods(arguments, source.path).warnings()
-            warnings += SelectedPods(arguments, source.path).warnings()
+            warnings += SelectedPods(arguments, source.path).warnings(result.get(NAMED_PODS, ()))
         if warnings:
             result["warnings"] = [*(result.get("warnings") or ()), *warnings]
         if source:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -33,8 +33,8 @@ class SelectedPods:
         return {"named_pods": {selector: [list(pod) for pod in pods if not nodes or pod.node in nodes]
                                for selector, pods in self._pods.items()}}
 
-    def warnings(self) -> list[str]:
-        """Return which names select no pod in the whole cluster."""
-        unused = [selector for selector, pods in (self._pods or {}).items() if not pods]
+    def warnings(self, answered: Container[str]) -> list[str]:
+        """Return which names select no pod in the whole cluster. ``answered``: those that the node has looked up."""
+        unused = [selector for selector, pods in (self._pods or {}).items() if not pods and selector not in answered]
         return [printable(f"entries: the cluster's objects have no running pod {first_names(unused)} with an address "
                           "of its own, so that gets no rule")] if unused else []

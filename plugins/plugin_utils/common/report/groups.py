@@ -24,10 +24,12 @@ from ....module_utils.reconcile.result import (
     CAUSES,
     LEFT_NODES,
     LOCKOUTS,
+    NAMED_PODS,
     OBSTACLE,
     REMOVES_ALL,
     RUNNING_PROGRAMS,
     SAME_OBJECTS,
+    STARTS_POD_SERVICE,
     SUMMARY,
     RunResult,
 )
@@ -97,6 +99,9 @@ class ModuleResult:
     running_programs: Mapping[str, Sequence[str]] = field(default_factory=dict)
     #: The value of a ``WriterChange``, for the whole host. Only the first module of a role has it.
     writer_change: str = ""
+    #: See ``RunResult``.
+    named_pods: Mapping[str, str | None] = field(default_factory=dict)
+    starts_pod_service: bool = False
 
     @property
     def has_equal_rules(self) -> bool:
@@ -242,7 +247,8 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
         harms=harms_in(result), writer_change=result.get(WRITER_CHANGE, ""),
         is_followed=bool(result.get("followed")), has_obstacle=OBSTACLE in result,
-        left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())))
+        left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())),
+        named_pods=result.get(NAMED_PODS, {}), starts_pod_service=STARTS_POD_SERVICE in result)
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:

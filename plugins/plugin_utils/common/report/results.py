@@ -33,6 +33,7 @@ from ....module_utils.reconcile.result import (
     RUNNING_PROGRAMS,
     SAME_OBJECTS,
     SHA256_BESIDE_PODS,
+    STARTS_POD_SERVICE,
     SUMMARY,
 )
 from ....module_utils.reconcile.writer_change import WRITER_CHANGE
@@ -99,7 +100,7 @@ def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
                LOCKOUTS, HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE,
-               NAMED_PODS, SHA256_BESIDE_PODS)
+               NAMED_PODS, SHA256_BESIDE_PODS, STARTS_POD_SERVICE)
     public = {key: value for key, value in result.items() if key not in private}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
