@@ -193,7 +193,8 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     finally:
         warnings.extend(printable(text_of(warning)) for warning in context.warnings)
     if open_results is not None:
-        result = _with_obstacle(_with_held_addresses(result, definition.name), definition.has_services)
+        result = _with_obstacle(_with_held_addresses(result, definition.name),
+                                definition.has_services and not options.saves)
         if result.differences:
             open_results[definition.name] = OpenResult(result, context)
         if definition.has_services:
@@ -253,9 +254,9 @@ def _warnings_about_node(module: str, options: ModuleOptions, is_step: bool) -> 
     return warnings
 
 
-def _with_obstacle(result: RunResult, has_services: bool) -> RunResult:
-    """kube-proxy can run in another mode. What Calico's modules cannot compare may only need a package."""
-    return result._replace(obstacle=text_of(result.not_compared)) if has_services and result.not_compared else result
+def _with_obstacle(result: RunResult, asks_proxy: bool) -> RunResult:
+    """kube-proxy can run in another mode. What else cannot be compared may only need a package, or more files."""
+    return result._replace(obstacle=text_of(result.not_compared)) if asks_proxy and result.not_compared else result
 
 
 def _with_held_addresses(result: RunResult, module: str) -> RunResult:

@@ -125,6 +125,8 @@ class HostEvidence(NamedTuple):
     edits: RunEdits = RunEdits()
     #: Who answers ARP or neighbour discovery for its floating IPs.
     link_answers: Sequence[LinkAnswer] = ()
+    #: The modules that were not compared, and that no run can write, because kube-proxy runs in another mode.
+    unwritable: Sequence[str] = ()
 
     @property
     def floating_ips(self) -> Collection[str]:
@@ -143,7 +145,8 @@ class HostEvidence(NamedTuple):
                    node_port_options, joint.paths, is_retired(modules), _lockouts(modules),
                    [harm for module in modules for harm in module.harms],
                    effects=joint.effects, mappings=_mappings(modules, joint), edits=RunEdits.of(modules),
-                   link_answers=joint.link_answers)
+                   link_answers=joint.link_answers,
+                   unwritable=[module.name for module in modules if module.has_obstacle and not module.is_compared])
 
 
 def _mappings(modules: Sequence[ModuleResult], joint: JointResult) -> HostMappings | None:
@@ -173,4 +176,4 @@ def _gaps(modules: Sequence[ModuleResult], joint: JointResult, traffic: Traffic)
     if not joint.traffic:
         yield from (f"the effects of {module.name} are unknown" for module in changing if not module.traffic)
     yield from (f"the effects of {module.name} are unknown, because it was not compared"
-                for module in modules if not module.is_compared)
+                for module in modules if not (module.is_compared or module.has_obstacle))

@@ -269,6 +269,9 @@ def _of_host(evidence: HostEvidence, moved: Collection[str], causes: HostCauses)
     for blocked, pool in causes.blocked_pools() if evidence.gate.is_default and not lost else ():
         yield Harm(Risk.LOSS, blocked, reason=f"it would block the pods of the pool {pool}", cause=Cause.EDIT)
     yield from (_of_gap(gap, evidence.gate, causes) for gap in evidence.gaps)
+    # Such a host fails before its write, so no loss can hide here.
+    yield from (Harm(Risk.UNKNOWN, "", (Effect.UNKNOWN.value,), f"{module} cannot be compared or written")
+                for module in evidence.unwritable)
     for effect in dict.fromkeys([Effect.UNKNOWN.value, *evidence.gate.refused]):
         yield from _of_effect(evidence, effect)
 

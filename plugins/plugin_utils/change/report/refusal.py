@@ -67,8 +67,11 @@ def refusal(verdict: Verdict, texts: str) -> str:
     """Return the sentence that begins the message of a refusal. ``texts``: what is refused."""
     if all(harm.broken for harm in verdict.refused):
         return f"broken expectations are refused: {texts}"
-    has_losses = any(LOSSES in harm.refused_by or harm.risk == Risk.LOSS for harm in verdict.refused)
-    return f"{'losses' if has_losses else 'effects'} are refused: {texts}"
+    if any(harm.risk == Risk.LOSS for harm in verdict.refused):
+        return f"losses are refused: {texts}"
+    if any(LOSSES in harm.refused_by for harm in verdict.refused):
+        return f"unknown effects are refused, because they can hide a loss: {texts}"
+    return f"effects are refused: {texts}"
 
 
 def hosts_have_failed(problems: Mapping[str, str], unreachable: Collection[str], is_pinned: bool) -> str:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from support.fakes.programs import running
+from support.fakes.programs import kube_proxy, running
 from support.harness.node import node
 from support.networks.reviewed_site import Site
 
@@ -74,3 +74,15 @@ def test_tags_change_no_writer(stack: ExitStack, tmp_path: Path) -> None:
     site = Site(stack, tmp_path, "role")
     site.set(**CALICO)
     assert not writers(site, "--skip-tags=kube_nat")
+
+
+@pytest.mark.ci
+def test_a_review_beside_kube_proxy_in_another_mode_refuses_no_loss(stack: ExitStack, tmp_path: Path) -> None:
+    site = Site(stack, tmp_path, "role")
+    pages = {"/configz": '{"kubeproxy.config.k8s.io": {}}', "/proxyMode": "nftables", "/metrics": ""}
+    stack.enter_context(kube_proxy(site.fleet.nodes["node1"], tmp_path, pages))
+    site.set(**CALICO, node_kube_nat=True, kube_nat_mode="iptables", node_refuse=["losses"])
+    text = site.review().ok().flat
+    assert "kube-proxy runs in nftables mode" in text and "To write exactly this" not in text
+    assert site.fleet.read(site.plan)["verdict"]["result"] == "unknown"
+    assert site.is_refused("kube-proxy runs in nftables mode", "--limit=node1")

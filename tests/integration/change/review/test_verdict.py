@@ -174,8 +174,9 @@ def test_the_gate_of_a_plan_fails_closed(nodes, seed, rounds):
 def test_a_comparison_that_is_cut_short_cannot_be_accepted(nodes):
     fleet = nodes.fleet(nodes.plans(Edits(moved=ABOVE_COMPARED), compares_all=False), ["*"])
     assert fleet.verdict.risk == Risk.UNKNOWN
-    assert plan_failure_message(fleet, ()) == ("Losses are refused: not all connections were compared (more than 200 "
-                                               "destinations are affected) on node[1-2]")
+    assert plan_failure_message(fleet, ()) == (
+        "Unknown effects are refused, because they can hide a loss: not all connections were compared (more than 200 "
+        "destinations are affected) on node[1-2]")
 
 
 @pytest.mark.slow
