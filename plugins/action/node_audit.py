@@ -19,6 +19,7 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
 from ..module_utils.audit.audit import ModuleAudit
+from ..module_utils.audit.unused import UNUSED_NOT_COMPARED
 from ..module_utils.cluster.file import read_file
 from ..module_utils.cluster.workloads import Workloads
 from ..module_utils.commands.arguments import ARGUMENTS
@@ -66,7 +67,7 @@ from ..plugin_utils.diagnose.audit.collected import Collected, read_collected, s
 from ..plugin_utils.diagnose.audit.expectations import add_trials, expectation_order
 from ..plugin_utils.diagnose.audit.labels import audit_with_labels
 from ..plugin_utils.diagnose.audit.recent import read_recent
-from ..plugin_utils.diagnose.audit.scope import AuditScope
+from ..plugin_utils.diagnose.audit.scope import AuditScope, check_other_hosts
 from ..plugin_utils.diagnose.pod_access.connection import use_pod
 from ..plugin_utils.diagnose.workloads.export_time import export_time
 from ..plugin_utils.diagnose.workloads.store import stored_time, workloads_of_node
@@ -113,6 +114,10 @@ class ActionModule(ActionBase):
             raise ValueError(f"tolerance: {arguments['tolerance']} is negative. Use a number of seconds")
         scope = AuditScope.of(self._variables, arguments["snapshot"]) if given is None else AuditScope()
         of_roles = scope.options
+        if given is None and not of_roles:
+            check_other_hosts(self._variables)
+            unused = RunResult(not_compared=UNUSED_NOT_COMPARED.message("no module has input on this host"))
+            return _task_result({KUBE_PROXY: ModuleAudit(KUBE_PROXY, unused).to_json()}, ())
         options = self._options(
             arguments, {name: of_role.values for name, of_role in of_roles.items()} if given is None else given, host)
         request = AuditRequest({}, {}, scope.by_default)

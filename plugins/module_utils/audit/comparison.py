@@ -176,7 +176,7 @@ class Comparison(NamedTuple):
             lambda params: self._run(replace(detection, params=params), context, changing).result)
         if self._is_default_calico and result.changed:
             warnings.append(CALICO_NOT_PLANNED.message(
-                "reviews and writes leave Calico's rules out unless you set node_calico_nat: true"))
+                "reviews and writes leave these rules out unless you set their list, or node_calico_nat: true"))
         return Compared(result, services)
 
     def _run(self, detection: Detection[Any], context: RunContext, changing: Mapping[str, States]) -> Compared:

@@ -18,7 +18,7 @@ OWN_RULES_NOT_COMPARED = Code(
     "own-rules-not-compared", WARNING, "the node has rules in the table `nodenet` that the variables do not describe",
     "Set the variable that the message names. With an empty list of entries, the next write removes these rules",
     whole_node=True)
-_VARIABLES = {FLOATING_IP_MODULE: "node_calico_nat and calico_nat_floating_ip_mappings", EGRESS_MODULE: "node_egress"}
+_VARIABLES = {FLOATING_IP_MODULE: "calico_nat_floating_ip_mappings", EGRESS_MODULE: "node_egress"}
 
 
 def uncompared_parts(node: NodeState, comparisons: Sequence[Comparison]) -> Iterator[Finding]:

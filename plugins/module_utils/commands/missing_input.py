@@ -1,36 +1,46 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides about a step of a role whose Calico module has neither a list nor a cluster file.
+"""Decides about the modules of a role that have no input.
 
-The role leaves it out if the node has none of its entries. Otherwise, and for a null, a variable may have been lost.
+With ``node_calico_nat: true``, a Calico module without a list and a cluster file is left out if the node has none of
+its entries. Otherwise, and for a null, a variable may have been lost, which is an error. Without a switch, such a
+module has no step, and the node keeps what an earlier run has stored.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 from ..agent.earlier_runs import last_configuration
+from ..agent.last_applied import has_configuration
 from ..blanks import read_blanks
 from ..cluster.input import with_one_file
 from ..felix import names
 from ..felix.detect.rules_on_node import iptables_chains, nftables_tables
-from ..netfilter.nftables.own_table import PREFIXES, part_of
+from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import EGRESS_MODULE, PREFIXES, part_of
 from ..option_table import is_set
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import PlanSummary
 from ..reconcile.definition import ModuleDefinition
+from ..reconcile.owner import SERVICE_MODULE, is_followed_node
 from ..reconcile.result import RunResult
 from ..reconcile.states import ModuleOptions
 from ..state_dir import StateDir
 from .module_exit import outcome_of
+from .rule_modules import definition_of
 from .run_module import check_input
 
 #: The chain of each module that is empty unless the node has entries.
 _ENTRY_CHAINS = {"calico_masq": names.NAT_OUTGOING, "floating_ip": names.FIP_DNAT,
                  "service_loop_block": names.CIDR_BLOCK}
+#: The variable with the entries of each module.
+_LISTS = {"calico_masq": "calico_nat_masq_pools", "floating_ip": "calico_nat_floating_ip_mappings",
+          "service_loop_block": "calico_nat_service_loop_block_cidrs", EGRESS_MODULE: "node_egress"}
 _Definition = ModuleDefinition[ModuleOptions]
 
 
@@ -47,20 +57,37 @@ def result_without_input(definition: _Definition, params: dict[str, Any]) -> dic
     return {**result, "failed": True} if has_failed else result
 
 
+def unmanaged_warnings(modules: Sequence[str], path: str) -> list[str]:
+    """Return a warning for each of these modules without a step whose rules healing keeps. ``path``: ``state_dir``."""
+    warnings = []
+    # The steps report an invalid directory.
+    with suppress(NetfilterError):
+        state_dir = StateDir(path)
+        for module in (module for module in modules if has_configuration(state_dir, module)):
+            if module in _LISTS and _has_stored_entries(module, state_dir, is_guarded=False):
+                warnings.append(f"this node keeps its entries of {module}, but this run does not compare them. If you "
+                                f"have deleted {_LISTS[module]} to remove them, set {_LISTS[module]}: []")
+            elif module == SERVICE_MODULE and not is_followed_node(state_dir):
+                warnings.append("this node keeps the Services of an earlier run, but this run has no cluster, so it "
+                                "does not update their endpoints. Set node_cluster")
+    return warnings
+
+
 def _leave_out(definition: _Definition, params: dict[str, Any]) -> dict[str, Any]:
     task = definition.options.from_params(with_one_file(params), True)
     has_null = any(blank.option in task.INPUTS for blank in read_blanks(task.blanks))
-    if has_null or _has_stored_entries(definition.name, task) or _has_rules(definition, task):
+    is_stored = _has_stored_entries(definition.name, StateDir(task.state_dir), task.guard is not None)
+    if has_null or is_stored or _has_rules(definition, task):
         check_input(task)
     return {**RunResult(PlanSummary(), timings={}).to_json([]), "skip_reason": "the module has neither input nor rules"}
 
 
-def _has_stored_entries(module: str, task: ModuleOptions) -> bool:
+def _has_stored_entries(module: str, state_dir: StateDir, is_guarded: bool) -> bool:
     """Return whether the node may get entries back after a flush. Without a list, they come from the stored export."""
-    stored = last_configuration(StateDir(task.state_dir), module, task.guard is not None).params
+    stored = last_configuration(state_dir, module, is_guarded).params
     if stored is None:
         return False
-    lists = [stored[name] for name in task.inline_inputs() if stored.get(name) is not None]
+    lists = [stored[name] for name in definition_of(module).options.inline_inputs() if stored.get(name) is not None]
     return not lists or any(lists)
 
 

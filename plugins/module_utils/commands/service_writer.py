@@ -24,6 +24,17 @@ from .module_exit import outcome_of
 from .run_module import OpenResult, validated_run
 
 
+def is_kept_by_proxy(steps: Sequence[Mapping[str, Any]], state_dir: StateDir) -> bool:
+    """Return whether a run without ``node_kube_nat`` must take the steps of ``node_kube_nat: false`` instead.
+
+    A running kube-proxy keeps the Services, unless the follower is installed: that is the first step of a handover.
+    The answer is also False if these steps neither write Services nor have stored ones to forget.
+    """
+    is_concerned = any(step["module"] == SERVICE_MODULE for step in steps) or has_configuration(
+        state_dir, SERVICE_MODULE)
+    return is_concerned and not is_followed_node(state_dir) and _proxy_runs()
+
+
 def note_writer_change(steps: Sequence[Mapping[str, Any]], results: Mapping[str, dict[str, Any]],
                        open_results: Mapping[str, OpenResult]) -> None:
     """Add the change to the result of the first module. ``open_results``: those of the modules with other rules."""

@@ -28,22 +28,22 @@ from ..finding import text_of
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
-from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..reconcile.context import WriteNeeded
 from ..reconcile.node_harm import HARMS
 from ..reconcile.owner import is_followed_node
 from ..reconcile.result import edits_in, traffic_of_module
+from ..reconcile.writer_change import KEPT_BY_PROXY
 from ..runtime_files import machine_identity
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
 from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, PlannedRun, planned_rules
-from .missing_input import has_no_input, result_without_input
+from .missing_input import has_no_input, result_without_input, unmanaged_warnings
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .noted_runs import note_run, read_noted_runs
 from .pod_service import follow_pods_if_needed
 from .rule_modules import definition_of, mode_after
 from .run_module import ORIGINS, OpenResult, module_result, validated_run
-from .service_writer import note_writer_change
+from .service_writer import is_kept_by_proxy, note_writer_change
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]
@@ -58,19 +58,23 @@ def main() -> None:
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "bool"},
                             "outlook": {"type": "dict"}, "plans": {"type": "dict"},
                             "effects": {"type": "dict"}, "own_trials": {"type": "dict"}, "note": {"type": "dict"},
-                            "noted_runs": {"type": "dict"}}, supports_check_mode=True)
+                            "noted_runs": {"type": "dict"}, "selection": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
+    selection = module.params["selection"]
+    if selection and _is_kept_by_proxy(steps, selection):
+        exit_with(module, lambda: {"changed": False, KEPT_BY_PROXY: True})
     remembering = _update_stored(steps)
     if module.params["writes"]:
         run.write(steps, module.params["plans"] or {}, module.params["own_trials"], module.params["note"])
     else:
         run.look(steps)
         run.find_cut_bridges(steps)
-        _warn_about_left_egress(steps, run.results)
     if not (module.check_mode or run.checked):
         _follow_pods(steps, run.results)
+    if selection and (warnings := unmanaged_warnings(selection["without_input"], selection["state_dir"])):
+        next(iter(run.results.values())).setdefault(WARNINGS, []).extend(warnings)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
@@ -101,16 +105,11 @@ def _update_stored(steps: Sequence[_Step]) -> list[str]:
     return remembering
 
 
-def _warn_about_left_egress(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:
-    """Add a warning if healing keeps entries of ``egress_nat``, although the run has no such step."""
-    modules = [step for step in steps if step["module"] in MODULE_ORDER and not step["options"].get("saves")]
-    if not modules or any(step["module"] == EGRESS_MODULE for step in modules):
-        return
+def _is_kept_by_proxy(steps: Sequence[_Step], selection: Mapping[str, Any]) -> bool:
+    # The steps report an invalid directory.
     with suppress(NetfilterError):
-        if has_configuration(StateDir(modules[0]["options"].get("state_dir") or DEFAULT_PATH), EGRESS_MODULE):
-            results[modules[0]["name"]].setdefault(WARNINGS, []).append(
-                f"this node keeps its entries of {EGRESS_MODULE}, but this run does not compare them. If you have "
-                "deleted node_egress to remove them, set node_egress: []")
+        return selection["asks_for_proxy"] and is_kept_by_proxy(steps, StateDir(selection["state_dir"]))
+    return False
 
 
 def _follow_pods(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:

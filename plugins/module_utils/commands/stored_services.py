@@ -40,7 +40,7 @@ def forget_services(state_dir: StateDir, changes: SystemChanges, warn: Callable[
     if not proxies:
         return False
     state_dir.check_versions()
-    reason = f"{describe(proxies)}, and node_kube_nat is false"
+    reason = f"{describe(proxies)}, and node_kube_nat is not true"
     with nullcontext() if changes.check_mode else locked(state_dir, "module persist_rules"):
         if state_dir.exists(*guard.ARMED) or guard.is_rolling_back(state_dir):
             warn(f"{reason}. But the node keeps the Services that an earlier run has stored, because a rollback may "

@@ -9,6 +9,8 @@ from ..text_enum import TextEnum
 
 #: The key under which the first module of a look has a ``WriterChange``. Only reviews read it.
 WRITER_CHANGE = "nodenet_writer_change"
+#: The key of a look that has run no step, because a running kube-proxy keeps the Services.
+KEPT_BY_PROXY = "kept_by_proxy"
 
 
 class WriterChange(TextEnum):

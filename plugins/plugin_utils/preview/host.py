@@ -84,7 +84,7 @@ class _PreviewHost:
 
     def modules(self, facts: PreviewFacts) -> list[str]:
         """Return the modules that are switched on. As in an audit, those for Calico are if the cluster has it."""
-        names = audited_modules(self._variables, facts.has_calico)
+        names = audited_modules(self._variables, facts.has_calico, has_cluster=True)
         if not names:
             raise ValueError("there is nothing to preview, because all modules are switched off")
         return names

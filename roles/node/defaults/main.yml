@@ -1,8 +1,8 @@
 ---
 node_prerequisites: true
-node_kube_nat: true
-# A template, so that the role can tell this default from a false that the user has set.
-node_calico_nat: "{{ false }}"
+# Without a value, a module runs if it has input.
+node_kube_nat: null
+node_calico_nat: null
 node_persistence: true
 node_remember: "{{ node_persistence }}"
 node_cluster: []

@@ -19,14 +19,17 @@ argument_specs:
       node_kube_nat: &node_kube_nat
         description:
           - Write the rules of Services with the role C(kube_nat). Its variables C(kube_nat_*) apply.
-          - With V(false), a node on which kube-proxy runs forgets the Services that an earlier run has stored.
+          - Without a value, they are written if there is a cluster or C(kube_nat_services). But a running kube-proxy
+            keeps them, unless the follower is installed or O(node_takeover) is set.
+          - If kube-proxy runs and keeps them, as with V(false), the node forgets the Services that an earlier run has
+            stored.
         type: bool
-        default: true
       node_calico_nat: &node_calico_nat
         description:
           - Write Calico's rules with the role C(calico_nat). Its variables C(calico_nat_*) apply.
+          - Without a value, each of its modules runs if its own list is set, such as C(calico_nat_masq_pools). With
+            V(true), the others take their entries from the cluster.
         type: bool
-        default: false
       node_persistence: &node_persistence
         description:
           - Run the role C(persistence). Its variables C(persistence_*) apply.
@@ -137,7 +140,7 @@ argument_specs:
           - The source addresses of the connections that pods open, as the option C(entries) of
             M(metal.nodenet.egress_nat) has them. The first entry that matches decides. Variables such as
             C(node_egress__billing) add entries after these, in the order of their names. To remove all, set an empty
-            list. The tag is C(calico_nat), but C(node_calico_nat) need not be on.
+            list. The tag is C(calico_nat), but C(node_calico_nat) does not apply.
         type: list
         elements: dict
       node_pod_networks: &node_pod_networks

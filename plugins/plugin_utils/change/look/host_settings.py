@@ -75,6 +75,10 @@ class HostSettings(NamedTuple):
     use_of_node: int | None = None
     #: The fields of the host's ``Reach``.
     reach: Sequence[Any] = ()
+    #: Whether the node decides if kube-proxy keeps the Services, because no variable does.
+    may_keep_proxy: bool = False
+    #: The modules that do not run, although no variable switches them off.
+    without_input: Sequence[str] = ()
 
     @property
     def modules(self) -> list[str]:

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.reconcile.writer_change import KEPT_BY_PROXY
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.rule_request import ModuleCluster, RuleRequest, RuleRequests
@@ -33,6 +34,10 @@ PREPARING = (ALONE, BEFORE_RULES, AFTER_RULES)
 _COMMANDS = {**dict.fromkeys((*PREPARING, FILE_REMOVAL), "prepare_node"),
              **dict.fromkeys((PERSISTENCE, STOP_HEALING), "persist_rules")}
 _Sent = Mapping[str, Mapping[str, Any]]
+
+
+class KeptByProxy(Exception):
+    """The node has run no step, because kube-proxy keeps its Services. The steps must be read again without them."""
 
 
 class Execution(NamedTuple):
@@ -80,7 +85,7 @@ class HostSteps:
         """Run steps, and correct their options by what the node has detected. Raises ``AnsibleError``.
 
         ``outlook``: returns the arguments of an outlook, given those of the modules. ``more``: other arguments of the
-        command.
+        command. With ``selection``, this can raise ``KeptByProxy``.
         """
         action = self._load(is_check)
         try:
@@ -95,6 +100,8 @@ class HostSteps:
             remove_sent_files(action)
         if answer.get("failed"):
             raise AnsibleActionFail(error_of(answer))
+        if answer.get(KEPT_BY_PROXY):
+            raise KeptByProxy
         return Execution({step: _step_result(step, requests[step], answer) for step in steps
                           if step in answer["step_results"]}, answer)
 

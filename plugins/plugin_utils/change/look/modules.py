@@ -78,10 +78,11 @@ class NodeModules:
         return [harm for step, known in self.record.results.items() if step not in MODULE_ORDER
                 for harm in harms_in(known.result)]
 
-    def look(self, is_check: bool) -> None:
+    def look(self, is_check: bool, asks_for_proxy: bool = False) -> None:
         """Put the result of each step into the record, and write nothing. Raises ``AnsibleError``.
 
         Without ``is_check``, a module that has nothing to change runs for real, and so records its input.
+        ``asks_for_proxy``: raise ``KeptByProxy`` instead, if the node shows that its Services are kube-proxy's.
         """
         record, settings, start = self.record, self.settings, time.monotonic()
         steps = {step: self._for_look(step) for step in settings.steps if step != STOP_HEALING}
@@ -90,7 +91,9 @@ class NodeModules:
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request,
             effects=None if is_check or has_saves else self._effects_request(settings.modules),
-            noted_runs=request)
+            noted_runs=request, selection=None if has_saves else {
+                "state_dir": settings.state_dir, "asks_for_proxy": asks_for_proxy,
+                "without_input": list(settings.without_input)})
         self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])

@@ -84,8 +84,8 @@ class EnforcedPlan:
         return self._plan.get("created")
 
     def has_host(self, host: str) -> bool:
-        """Return whether the plan has the modules of a host."""
-        return bool(self._plan["hosts"].get(host))
+        """Return whether the plan has a host, which may have no modules."""
+        return host in self._plan["hosts"]
 
     def input_problem(self, snapshot: Mapping[str, Any]) -> str:
         """Compare the result of ``cluster_snapshot`` with the input of the plan."""
@@ -267,6 +267,8 @@ class EnforcedPlan:
 
     def pins_objects(self, host: str) -> bool:
         """Return whether a host needs the planned objects. With the follower or without Services, its changes count."""
+        if self._plan["hosts"].get(host) == {}:
+            return False
         return KUBE_PROXY not in (self._pinned("followed", host) or {}) and not self._calico_hashes(host)
 
     def may_have_other_losses(self, host: str, results: _Results, sent: _Results) -> bool:

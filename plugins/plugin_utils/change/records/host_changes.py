@@ -64,8 +64,8 @@ class HostChanges(NamedTuple):
 
     @property
     def needs_verdict(self) -> bool:
-        """False if the run has only steps that cut no connection."""
-        return bool(self.modules or self.harms)
+        """False if the run has only steps that cut no connection, and that no plan pins."""
+        return bool(self.modules or self.harms or self.pins)
 
     def evidence(self) -> HostEvidence:
         """Return what a verdict needs of the record."""

@@ -142,7 +142,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
             fleet.wrong_cluster += [host] * record.has_wrong_cluster
         if not record.needs_verdict:
             continue
-        if modules and not record.error:
+        if (modules or record.pins) and not record.error:
             fleet.hashes[host], fleet.pins[host] = {module.name: module.plan_sha256 for module in modules}, record.pins
         evidence[host] = _in_container(record.evidence(), host, fleet.containers)
         if keys := loss_keys(evidence[host].traffic):

@@ -12,8 +12,8 @@ from ....module_utils.reconcile.writer_change import WriterChange
 from ...common.report.groups import ModuleResult
 from .entries import EffectLine, Entry, EntryKind
 
-_TAKEN = "the collection will write them instead of kube-proxy, because node_kube_nat is true"
-_LEFT = "the collection leaves them to kube-proxy, because node_kube_nat is false"
+_TAKEN = "the collection will write them instead of kube-proxy (see node_kube_nat)"
+_LEFT = "the collection leaves them to kube-proxy (see node_kube_nat)"
 #: What changes, and what follows from it on a real node.
 _TEXTS = {
     WriterChange.FROM_RUNNING_PROXY: (

@@ -34,15 +34,24 @@ from ...common.variables.access import NOT_THROUGH_PODS, wants_pod
 from ...common.variables.near_misses import refuse_near_misses
 from ...common.variables.preview_variables import preview_variable
 from ...common.variables.resolver import resolve
-from ...common.variables.settings import SOURCE_VARIABLES, Options, Variables, cluster_option
+from ...common.variables.settings import (
+    CALICO_MODULES,
+    KUBE_PROXY,
+    SOURCE_VARIABLES,
+    Options,
+    Variables,
+    cluster_option,
+    is_given,
+)
 from ...common.variables.variable_origin import is_set_beside_inventory, variables_of_play
 from ...common.variables.variable_table import variables_of
-from ...common.variables.variable_values import check_node_values, warn_about_unused_entries
+from ...common.variables.variable_values import check_node_values
 from ..judge.gate import Gate
 from ..look.connection import server_of
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostExpectations, HostSettings
 from ..look.host_steps import plain
+from ..pin.enforce import EnforcedPlan
 from ..pin.window import Window
 from ..pin.window_settings import SERIAL, PlaySettings, WindowSettings, given_batch_sizes, resolve_settings
 from ..records.store import ReviewStore
@@ -55,7 +64,7 @@ from .membership import is_left_out, with_export
 from .play_hosts import host_expectations
 from .protections import free_strategy, window_of_use
 from .request import NODE, RoleRequest
-from .steps import read_steps, selected_modules
+from .steps import has_default_input, modules_without_input, read_steps, selected_modules
 
 #: The switches with which the role ``node`` runs what another role stands for.
 _SWITCHES: Mapping[str, Mapping[str, Any]] = {
@@ -64,6 +73,10 @@ _SWITCHES: Mapping[str, Mapping[str, Any]] = {
     PREREQUISITES: {"node_prerequisites": True, "node_state": "present"},
     PERSISTENCE_ROLE: {"node_persistence": True, "node_state": "present"}}
 _REMOVAL = {"kube_nat_state": "absent", "calico_nat_state": "absent"}
+_NO_INPUT = ("No module has input on some hosts, so they get no rules. Set a list such as node_egress or "
+             "calico_nat_floating_ip_mappings, or node_cluster for the rules of Services")
+_KEPT_BY_PROXY = ("kube-proxy runs on some hosts and keeps their Services, so the collection writes none there. To "
+                  "replace it, install the role follow first: see docs/follow.md")
 
 
 class HostEntry:
@@ -77,6 +90,7 @@ class HostEntry:
         self.is_check = bool(self._task.check_mode)
         #: Whether :meth:`settings` has found that the host is no Node, and has given it no steps.
         self.is_left_out = False
+        self._has_kept_proxy = False
 
     @cached_property
     def variables(self) -> Variables:
@@ -145,7 +159,29 @@ class HostEntry:
     @cached_property
     def modules(self) -> list[str]:
         """The modules that tags and variables select."""
-        return selected_modules(self.variables, self.parts, self.request)
+        has_cluster = self._has_planned_cluster() or has_default_input(self._task, self.variables)
+        return selected_modules(self.variables, self.parts, self.request, has_cluster)
+
+    def _has_planned_cluster(self) -> bool:
+        if not (self.is_pinned and resolve(self.given, "nodenet_planned_input")):
+            return False
+        return EnforcedPlan(resolve(self.given, "nodenet_plan"), current_endpoints=False).has_snapshot
+
+    def leave_services_to_proxy(self) -> None:
+        """Continue as with ``node_kube_nat: false``, because the node has answered that kube-proxy keeps them."""
+        if self.modules == [KUBE_PROXY] or is_given("kube_nat_services", self.variables):
+            show_warning(_KEPT_BY_PROXY)
+        self.variables = self.variables.with_values({"node_kube_nat": False})
+        self._has_kept_proxy = True
+        del self.modules, self.window_settings
+
+    def _may_keep_proxy(self, steps: Mapping[str, Options]) -> bool:
+        """Return ``HostSettings.may_keep_proxy``."""
+        variables, options = self.variables, steps.get(KUBE_PROXY, Options({}, {})).values
+        if not self.has_rules or KUBE_NAT not in self.parts or variables.switch("node_kube_nat") is not None:
+            return False
+        takeover = variables.is_on("kube_nat_takeover", variables.is_on("node_takeover"))
+        return not (takeover or options.get("saves") or options.get("state") == "absent")
 
     @cached_property
     def window_settings(self) -> WindowSettings:
@@ -183,7 +219,7 @@ class HostEntry:
         variables = self._with_snapshot(snapshot)
         self._check(variables)
         gate = Gate.of(variables)
-        steps = read_steps(self._task, variables, self.parts, self.request, gate, snapshot)
+        steps = read_steps(self._task, variables, self.parts, self.request, gate, snapshot, self.modules)
         if reads_source and self._gives_something(steps):
             modules = {module: steps[module] for module in self.modules}
             self.is_left_out = is_left_out(self._action, variables, modules)
@@ -194,13 +230,17 @@ class HostEntry:
             str(variables.read("node_state_dir") or DEFAULT_PATH), variables.is_on("node_takeover"), gate,
             HostExpectations(), window_settings, NodeTimeout(None, 0), server_of(self._action, variables),
             self.request.removes, self.request.role == NODE and {KUBE_NAT, CALICO_NAT} <= {*self.parts},
-            self._use_of_node())
+            self._use_of_node(), may_keep_proxy=self._may_keep_proxy(steps), without_input=self._without_input)
         self._warn_about_cluster(settings.export, is_checked=bool(snapshot))
         note_ipv6(steps, variables, (ClusterFacts.of(file).has_ipv6 for file in self._exports(settings)))
         return settings._replace(
             timeout=NodeTimeout.of(variables, ClusterFacts.of(settings.export).services, not self.is_check),
             expectations=host_expectations(self._action, variables, settings) if self.has_rules and settings.modules
             else HostExpectations())
+
+    @property
+    def _without_input(self) -> list[str]:
+        return modules_without_input(self.variables, self.parts, self.modules) if self.has_rules else []
 
     def _gives_something(self, steps: Mapping[str, Options]) -> bool:
         """A host that has left the cluster can still be cleaned."""
@@ -217,11 +257,13 @@ class HostEntry:
         if name := preview_variable(variables):
             raise ValueError(f"{name} is set, but this run is for the objects that the cluster has. Apply the "
                              "manifests with kubectl, and remove this variable. Only metal.nodenet.plan previews them")
-        if self.request.plan_name and not self.modules:
-            raise ValueError("there is nothing to plan, because all modules are switched off")
+        if not (self.modules or self._has_kept_proxy):
+            if KUBE_PROXY in self._without_input:
+                show_warning(_NO_INPUT)
+            elif self.request.plan_name and set(self._without_input).isdisjoint(CALICO_MODULES):
+                raise ValueError("there is nothing to plan, because all modules are switched off")
         if wants_pod(variables.get):
             show_warning(NOT_THROUGH_PODS)
-        warn_about_unused_entries(variables)
 
     def _snapshot(self, window: Window, occasion: str) -> Mapping[str, Any]:
         if self.request.removes or not reads_node_cluster(self.variables, self.modules):

@@ -37,7 +37,7 @@ from ..journal.result import REMOVE, ROLE, written_modules
 from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostSettings
-from ..look.host_steps import HostSteps
+from ..look.host_steps import HostSteps, KeptByProxy
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError, NodePlan, compare_input, node_plan, refuse_obstacles, step_errors
 from ..look.system_changes import note_system_changes
@@ -142,6 +142,14 @@ class HostLook:
 
     def _look(self) -> dict[str, Any]:
         self._begin()
+        steps = HostSteps(self._action, self._variables.raw)
+        try:
+            return self._look_with_settings(steps)
+        except KeptByProxy:
+            self._entry.leave_services_to_proxy()
+            return self._look_with_settings(steps)
+
+    def _look_with_settings(self, steps: HostSteps) -> dict[str, Any]:
         record = self.record
         settings = record.settings = self._entry.settings()
         if self._entry.is_left_out:
@@ -151,13 +159,13 @@ class HostLook:
             record.save()
             return shown_as_skipped()
         set_timeout(self._action, self._host, settings.timeout)
-        modules = NodeModules(HostSteps(self._action, self._variables.raw), record, settings)
+        modules = NodeModules(steps, record, settings)
         if settings.modules and not settings.is_removal:
             note_machines(self._action, self._variables, settings.export.path if settings.export else "")
         if problem := settings.window.lost_protections(self._host):
             raise HostRefusedError(problem)
         compare_input(settings)
-        installed, done = self._read_node(modules)
+        installed, done = self._read_node(modules, settings.may_keep_proxy)
         if not waits_for_others(settings, self._variables):
             return self._finish(modules, installed, done)
         self._waits = True
@@ -208,10 +216,10 @@ class HostLook:
         has_report = self._entry.has_rules and self._entry.modules if self._is_check else self.record.command
         return shown_as_skipped() if has_report else {"warnings": [f"{self._host}: {NO_NODE}"]}
 
-    def _read_node(self, modules: NodeModules) -> tuple[dict[str, Any], dict[str, Any]]:
+    def _read_node(self, modules: NodeModules, asks_for_proxy: bool = False) -> tuple[dict[str, Any], dict[str, Any]]:
         """Fill the record. Return the results of the package manager's check and of ``_clear_the_way``."""
         is_check = self._is_check or modules.settings.is_removal
-        modules.look(is_check)
+        modules.look(is_check, asks_for_proxy)
         installed, done = note_system_changes(modules), {}
         if not self._is_check and (done := self._clear_the_way(modules)):
             modules.look(is_check)
@@ -277,7 +285,8 @@ class HostLook:
 
     def _add_to_review(self, modules: NodeModules) -> None:
         record, settings = self.record, modules.settings
-        is_judged = (settings.modules and (self._is_check or self._entry.is_pinned)) or modules.sysctl_harms()
+        # A host without modules is in the plan, too. Otherwise it could not be written with the others.
+        is_judged = (self._entry.has_rules and (self._is_check or self._entry.is_pinned)) or modules.sysctl_harms()
         if is_judged or (not self._is_check and (record.work or settings.is_removal)):
             self._join(self._changes(modules))
             self._warn_about_partial_review(modules)

@@ -21,8 +21,7 @@ from ...common.cluster.saved_pods import saved_cluster_pods
 from ...common.cluster.snapshot import SnapshotFolder
 from ...common.runtime.running_playbook import running_playbook
 from ...common.runtime.templating import evaluate
-from ...common.variables.blank_variables import is_role_default
-from ...common.variables.settings import Variables
+from ...common.variables.settings import CALICO_MODULES, Variables
 from ..look.host_settings import HostSettings
 from ..look.host_steps import plain
 from ..look.modules import NodeModules
@@ -111,8 +110,7 @@ def as_saved(changes: HostChanges, entry: HostEntry, modules: NodeModules, plan:
         pins = {**pins, **end_state_pins(modules.record.end_state, settings.use_of_node)}
     play = {"variables": window_settings.play.variables, "serial": window_settings.play.serial}
     warnings = [*changes.warnings, *later_refusals(window_settings)]
-    switch = "node_calico_nat"
-    if ClusterFacts.of(settings.export).has_calico and is_role_default(switch, entry.variables.raw[switch]):
+    if ClusterFacts.of(settings.export).has_calico and set(CALICO_MODULES) <= set(settings.without_input):
         warnings.append(_WITHOUT_CALICO)
     return changes._replace(pins=plain({**pins, **input_pins(modules.sent, plan.results), "play": play}),
                             cluster=_cluster_note(settings), protections=describe_protections(window_settings),

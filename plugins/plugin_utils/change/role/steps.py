@@ -36,12 +36,12 @@ _GROUP = "group/metal.nodenet.nodenet"
 _OF_PERSISTENCE = {"state_dir": "node_state_dir"}
 
 
-def selected_modules(variables: Variables, parts: Collection[str], request: RoleRequest) -> list[str]:
-    """Return the modules of some parts of the role that the variables switch on."""
-    modules = [module for module in audited_modules(variables, has_calico=False)
-               if (KUBE_NAT if module == KUBE_PROXY else CALICO_NAT) in parts]
-    # A removal also takes the entries whose variable is already deleted.
+def selected_modules(variables: Variables, parts: Collection[str], request: RoleRequest,
+                     has_cluster: bool) -> list[str]:
+    """Return the modules of some parts of the role that run. ``has_cluster``: one that no variable names."""
+    # A removal needs no input, and also takes the egress entries whose variable is already deleted.
     is_removal = request.role == NODE and (request.removes or variables.read("node_state") == "absent")
+    modules = _in_parts(audited_modules(variables, has_calico=False, has_cluster=has_cluster or is_removal), parts)
     if is_removal and CALICO_NAT in parts and EGRESS_MODULE not in modules:
         modules.append(EGRESS_MODULE)
     # Saved files do not contain the node's addresses.
@@ -51,12 +51,32 @@ def selected_modules(variables: Variables, parts: Collection[str], request: Role
     return modules
 
 
+def modules_without_input(variables: Variables, parts: Collection[str], selected: Collection[str]) -> list[str]:
+    """Return the modules of these parts that do not run, although no variable switches them off."""
+    possible = [*audited_modules(variables, has_calico=True, has_cluster=True), EGRESS_MODULE]
+    return [module for module in _in_parts(dict.fromkeys(possible), parts) if module not in selected]
+
+
+def _in_parts(modules: Iterable[str], parts: Collection[str]) -> list[str]:
+    return [module for module in modules if (KUBE_NAT if module == KUBE_PROXY else CALICO_NAT) in parts]
+
+
+def has_default_input(task: Any, variables: Variables) -> bool:
+    """Return whether ``module_defaults`` give the module for Services its input."""
+    defaults = module_defaults(task, variables.templar, _GROUP, f"metal.nodenet.{KUBE_PROXY}")
+    return "cluster" in defaults or "services" in defaults
+
+
 def read_steps(task: Any, variables: Variables, parts: Collection[str], request: RoleRequest, gate: Gate,
-               snapshot: Mapping[str, Any]) -> dict[str, Options]:
-    """Return the options by step, in the order of a write. ``snapshot``: the result of ``read_snapshot``."""
-    modules = {module: _step_options(task, module, variables, gate, snapshot)
-               for module in selected_modules(variables, parts, request)}
+               snapshot: Mapping[str, Any], selected: Iterable[str]) -> dict[str, Options]:
+    """Return the options by step, in the order of a write.
+
+    ``snapshot``: the result of ``read_snapshot``. ``selected``: that of :func:`selected_modules`.
+    """
+    modules = {module: _step_options(task, module, variables, gate, snapshot) for module in selected}
     if proxy := modules.get(KUBE_PROXY):
+        if proxy.values.get("state") == "absent" and variables.switch("node_kube_nat") is None:
+            proxy.values["leave_to_owner"] = True
         # Calico's dataplane can follow this mode, and a node that is not written yet still shows the old one.
         mode = mode_after({}, proxy.values.get("state"), proxy.values.get("mode"))
         for options in (options for module, options in modules.items() if module in CALICO_MODULES):

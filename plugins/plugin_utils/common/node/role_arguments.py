@@ -17,7 +17,7 @@ from ....module_utils.commands.persist_rules import PersistOptions
 from ....module_utils.commands.prepare_node import PrepareOptions
 from ....module_utils.system.localnet import names_loopback
 from ..variables.entry_lists import parts_of
-from ..variables.settings import EGRESS, Variables, unstored_modules
+from ..variables.settings import EGRESS, Variables, calico_modules, unstored_modules
 from .agent import agent_arguments
 from .role_task import checked_arguments
 from .route_localnet import needs_route_localnet
@@ -47,11 +47,12 @@ def prepare_arguments(variables: Variables, stage: str) -> dict[str, Any]:
 
 def _from_modules(variables: Variables) -> dict[str, Any]:
     """Return the options of ``_prepare_node`` that follow from those of the modules."""
-    has_services, has_calico = variables.is_on("node_kube_nat", True), variables.is_on("node_calico_nat")
+    # Without input for Services, the node may still have those of an earlier run, which need their sysctls.
+    has_services, of_calico = variables.is_on("node_kube_nat", True), calico_modules(variables)
     mode, dataplanes = variables.read("kube_nat_mode"), []
-    if has_services or not has_calico:
+    if has_services or not of_calico:
         dataplanes.append(mode)
-    if has_calico:
+    if of_calico:
         dataplanes.append(variables.read("calico_nat_dataplane"))
     serves_localhost: bool | None = False
     if has_services and mode != "nftables":
@@ -60,13 +61,13 @@ def _from_modules(variables: Variables) -> dict[str, Any]:
     return {"layout": variables.read("kube_nat_layout"), "localhost_nodeports": serves_localhost,
             "nodeport_addresses": variables.read("kube_nat_nodeport_addresses"),
             "iptables": any(name != "nftables" for name in dataplanes),
-            "nftables": "nftables" in dataplanes or _needs_own_table(variables, has_calico)}
+            "nftables": "nftables" in dataplanes or _needs_own_table(variables, "floating_ip" in of_calico)}
 
 
-def _needs_own_table(variables: Variables, has_calico: bool) -> bool:
+def _needs_own_table(variables: Variables, has_floating_ips: bool) -> bool:
     """Return whether the host has entries for the collection's own table. The kernel loads its modules on demand."""
     lists = {"entries": EGRESS}
-    if has_calico and variables.is_on("calico_nat_floating_ip", True):
+    if has_floating_ips:
         lists["mappings"] = "calico_nat_floating_ip_mappings"
     return any(has_own_entries({option: variables.read(name)})
                for option, base in lists.items() for name in (base, *parts_of(base, variables.raw)))

@@ -9,7 +9,7 @@ some of its options: ``nodenet_task_options: {OPTION: VARIABLE}``.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from functools import cache
 from typing import Any, NamedTuple
@@ -67,7 +67,10 @@ _REMOVED = dict.fromkeys(("calico_nat_masq_dataplane", "calico_nat_floating_ip_d
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
 SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
-#: The variables for its other options.
+#: The lists with which each of Calico's modules runs, unless ``node_calico_nat`` is set.
+_CALICO_LISTS = {"calico_masq": ("pools",), "floating_ip": ("mappings", "objects"),
+                 "service_loop_block": ("cidrs", "bgp_configuration"), "calico_host_ips": ("addresses",)}
+#: The variables for the other options of ``cluster_snapshot``.
 _SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty"}
 
 
@@ -158,10 +161,15 @@ class Variables:
         """Return other variables in the same task, such as those of another host."""
         return Variables(values, with_variables(self.templar, values), self.extra)
 
-    def is_on(self, name: str, default: bool = False) -> bool:
-        """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""
+    def switch(self, name: str) -> bool | None:
+        """Return the value of a switch; None if it is not set. Raises ``ValueError`` if it is no boolean."""
         value = self.read(name)
-        return default if value is None else as_switch(name, value)
+        return None if value is None else as_switch(name, value)
+
+    def is_on(self, name: str, default: bool = False) -> bool:
+        """Like :meth:`switch`, with a default."""
+        value = self.switch(name)
+        return default if value is None else value
 
 
 class Options(NamedTuple):
@@ -250,14 +258,43 @@ def audit_options(module: str, variables: Variables) -> Options:
                    options.variables)
 
 
-def audited_modules(variables: Variables, has_calico: bool) -> list[str]:
-    """Return the modules that are switched on. Raises ``ValueError``."""
-    modules = [KUBE_PROXY] if variables.is_on("node_kube_nat", True) else []
-    if variables.is_on("node_calico_nat", has_calico):
-        modules += [name for name in CALICO_MODULES if variables.is_on(prefix_of(name), True)]
+def audited_modules(variables: Variables, has_calico: bool, has_cluster: bool = False) -> list[str]:
+    """Return the modules that are switched on, or that have input and are not switched off. Raises ``ValueError``.
+
+    ``has_calico``: all of Calico's modules count as having input. ``has_cluster``: so does the module for Services.
+    """
+    modules = [KUBE_PROXY] if variables.is_on("node_kube_nat", has_cluster or _has_service_input(variables)) else []
+    modules += calico_modules(variables, has_calico)
     if EGRESS in variables.raw or parts_of(EGRESS, variables.raw):
         modules.append(EGRESS_MODULE)
     return modules
+
+
+def calico_modules(variables: Variables, has_calico: bool = False) -> list[str]:
+    """Return those of :func:`audited_modules` that write Calico's rules."""
+    switch = variables.switch("node_calico_nat")
+    if switch is False:
+        return []
+    return [module for module in CALICO_MODULES if variables.is_on(prefix_of(module), True)
+            and (switch or has_calico or has_own_list(module, variables.raw, variables.read))]
+
+
+def has_own_list(module: str, names: Collection[str], read: Callable[[str], Any]) -> bool:
+    """Return whether a host has the entries of one of Calico's modules. ``[]`` is a list, and null is none.
+
+    ``names``: the variables of the host. ``read`` returns the value of one.
+    """
+    lists = [f"{prefix_of(module)}_{option}" for option in _CALICO_LISTS[module]]
+    return any(read(name) is not None for base in lists for name in (base, *parts_of(base, names)))
+
+
+def _has_service_input(variables: Variables) -> bool:
+    """A null in ``node_cluster`` or ``kube_nat_services`` counts, so that the module reports the lost value."""
+    raw, sources = variables.raw, ("nodenet_cluster_file", "nodenet_cluster_objects", "nodenet_cluster_api",
+                                   "nodenet_inventory_cluster", "kube_nat_cluster", "kube_nat_state")
+    if any(raw.get(name) is not None for name in sources) or parts_of("kube_nat_services", raw):
+        return True
+    return any(name in raw and not is_role_default(name, raw[name]) for name in ("node_cluster", "kube_nat_services"))
 
 
 def cluster_paths(value: Any, variables: Variables) -> Any:

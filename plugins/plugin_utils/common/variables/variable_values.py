@@ -20,11 +20,11 @@ from ....module_utils.option_table import is_set
 from ..arguments import given_arguments
 from ..terminal import show_warning
 from .blank_variables import is_role_default
-from .entry_lists import ENTRY_LISTS, parts_of
+from .entry_lists import parts_of
 from .host_variables import variables_by_host
 from .references import References
 from .resolver import PLAYBOOK, blank_warning, given_value
-from .settings import CALICO_MODULES, NODE_VARIABLES, Variables, role_variables
+from .settings import NODE_VARIABLES, Variables, role_variables
 from .variable_table import PLAYBOOK_VARIABLES, VARIABLES, variables_of
 
 #: For modules that a play of the user runs. The others may be undefined while a window is planned.
@@ -34,8 +34,6 @@ _OF_READING = PLAYBOOK_VARIABLES & variables_of("plan", "verify", "explain", "co
 _CHECK_ALL_HOSTS = ("plan", "ipvs_cleanup", "follow")
 #: They select the steps, and null would count as false. The role's own check refuses it, too.
 _NOT_NULL = ("node_prerequisites", "node_persistence", "node_state", "node_state_dir")
-_CALICO_ENTRIES = (*(name for name, (module, _option) in ENTRY_LISTS.items() if module in CALICO_MODULES),
-                   "calico_nat_service_loop_block_bgp_configuration")
 #: The argument spec of each variable.
 _Specs = dict[str, Mapping[str, Any]]
 
@@ -74,16 +72,6 @@ def _on_all_hosts(variables: Variables, check: Callable[[Variables], None]) -> N
     if hosts_by_problem:
         problems = [f"{first_names(hosts)}: {problem}" for problem, hosts in hosts_by_problem.items()]
         raise AnsibleActionFail(f"{'. '.join(problems)}. No node was changed")
-
-
-def warn_about_unused_entries(variables: Variables) -> None:
-    """Print a warning if Calico's modules have entries, and nobody has decided whether the role ``node`` runs them."""
-    switch = "node_calico_nat"
-    names = [name for base in _CALICO_ENTRIES for name in (base, *parts_of(base, variables.raw))
-             if variables.raw.get(name)]
-    if names and (is_role_default(switch, variables.raw.get(switch)) or variables.read(switch) is None):
-        show_warning(f"{first_names(names)}: these entries are ignored, because {switch} is not set. Set it to "
-                     "true to write their rules, or to false to leave them out without this warning")
 
 
 class _Check:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from ....module_utils.audit.comparison import LEFT_OUT
 from ....module_utils.finding import Finding
+from ...common.variables.host_variables import variables_by_host
 from ...common.variables.settings import (
     CALICO_MODULES,
     KUBE_PROXY,
@@ -17,6 +18,7 @@ from ...common.variables.settings import (
     Variables,
     audit_options,
     audited_modules,
+    calico_modules,
     prefix_of,
 )
 
@@ -33,8 +35,10 @@ class AuditScope(NamedTuple):
     def of(cls, variables: Variables, snapshot: Mapping[str, Any]) -> AuditScope:
         """Return the scope. ``snapshot``: the result of ``cluster_snapshot``. Raises ``ValueError``."""
         has_calico = bool(snapshot.get("calico"))
-        options = {name: audit_options(name, variables) for name in audited_modules(variables, has_calico)}
-        by_default = [name for name in options if name in CALICO_MODULES and variables.get("node_calico_nat") is None]
+        modules = audited_modules(variables, has_calico, has_cluster=bool(snapshot.get("path")))
+        options = {name: audit_options(name, variables) for name in modules}
+        written = calico_modules(variables)
+        by_default = [name for name in options if name in CALICO_MODULES and name not in written]
         if KUBE_PROXY not in options and (snapshot.get("path") or variables.get("node_cluster")):
             values, names = audit_options(KUBE_PROXY, variables)
             # These two are about the collection's own rules.
@@ -43,14 +47,22 @@ class AuditScope(NamedTuple):
         return cls(options, by_default, list(map(LEFT_OUT.finding, _left_out(variables, options, has_calico))))
 
 
+def check_other_hosts(variables: Variables) -> None:
+    """Raise ``ValueError`` unless a host without modules is one of a play in which others have entries."""
+    if variables.switch("node_kube_nat") is False:
+        raise ValueError("there is nothing to compare, because all modules are switched off")
+    if not any(audited_modules(of_host, has_calico=False) for _host, of_host in variables_by_host(variables)):
+        raise ValueError("there is nothing to compare, because no module has input. Set node_cluster or "
+                         "nodenet_cluster_api, or a list such as node_egress")
+
+
 def _left_out(variables: Variables, options: Mapping[str, Options], has_calico: bool) -> Iterator[str]:
     if KUBE_PROXY not in options:
-        yield "Services are not checked, because node_kube_nat is false and there is no cluster to compare with"
+        yield "Services are not checked, because there is no cluster to compare with. Set node_cluster"
     elif variables.get("nodenet_select"):
         yield "only some Services are checked, because of nodenet_select"
-    if options.keys().isdisjoint(CALICO_MODULES) and not variables.is_on("node_calico_nat", has_calico):
-        if has_calico:
-            yield "Calico's rules are not compared, because node_calico_nat is false"
-    else:
+    if variables.is_on("node_calico_nat", has_calico):
         yield from (f"the rules of {name} are not compared, because {prefix_of(name)} is false"
                     for name in CALICO_MODULES if name not in options)
+    elif has_calico:
+        yield "Calico's rules are not compared, because node_calico_nat is false"

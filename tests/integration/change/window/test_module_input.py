@@ -1,0 +1,125 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Without ``node_kube_nat`` and ``node_calico_nat``, a module runs if it has input."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+import pytest
+from support.fakes.programs import running
+from support.harness.node import node
+from support.networks.reviewed_site import HOSTS, Site
+
+pytestmark = pytest.mark.play
+POOLS: dict[str, Any] = {"calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
+ENTRIES: dict[str, Any] = {
+    "node_pod_networks": ["10.244.0.0/16"], "node_egress": [{"from": "10.244.1.0/24", "address": "192.0.2.11"}],
+    "calico_nat_floating_ip_mappings": [{"external": "198.51.100.25", "internal": "10.244.1.25"}]}
+WAYS = [pytest.param("role", marks=pytest.mark.ci), "apply"]
+
+
+@pytest.fixture
+def stack() -> Iterator[ExitStack]:
+    with ExitStack() as cleanup:
+        yield cleanup
+
+
+def without_cluster(site: Site, of_hosts: dict[str, Any] | None = None, **variables: Any) -> None:
+    """Set these variables, and no source of a cluster."""
+    site.set(of_hosts, **variables)
+    inventory = site.fleet.read("inventory.yml")
+    for values in (inventory["all"].get("vars", {}), inventory["all"]["children"]["nodes"].get("vars", {})):
+        values.pop("node_cluster", None)
+    site.fleet.write("inventory.yml", inventory)
+
+
+def stored(site: Site, host: str) -> list[str]:
+    return sorted(path.stem for path in site.fleet.state_dir(host).glob("applied/*"))
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_entries_need_no_cluster_and_no_switch(stack: ExitStack, tmp_path: Path, way: str) -> None:
+    site = Site(stack, tmp_path, way)
+    for name in HOSTS:
+        site.fleet.nodes[name] = stack.enter_context(node())
+        shutil.rmtree(site.fleet.state_dir(name))
+    site.fleet.nodes["node1"].add_interface("eth0", ["192.0.2.11/24"])
+    site.fleet.nodes["node1"].add_interface("cali1", [])
+    site.fleet.nodes["node1"].ip("route", "add", "10.244.1.25", "dev", "cali1")
+    site.fleet.nodes["node1"].ip("route", "add", "default", "via", "192.0.2.1")
+    site.fleet.nodes["node1"].forward()
+    # The second host has no input at all.
+    without_cluster(site, {"node1": ENTRIES})
+    empty = site.fleet.saves()
+    assert "No module has input" in site.review().ok().flat
+    site.write(nodenet_plan=site.plan).ok()
+    assert [stored(site, host) for host in HOSTS] == [["egress_nat", "floating_ip"], []]
+    assert site.hosts_with("198.51.100.25") == ["node1"]
+    assert not site.write(nodenet_plan=site.plan).ok().changed()
+
+    assert "Services are not checked" in site.fleet.playbook("verify").ok().flat
+    site.fleet.nodes["node1"].exec("nft", "flush", "table", "ip", "nodenet")
+    site.fleet.playbook("verify").failed("1 differ")
+    site.write().ok()
+    site.fleet.playbook("rollback").ok()
+    site.fleet.playbook("remove", nodenet_accept="*").ok()
+    assert not site.hosts_with("cali-") and not stored(site, "node1")
+    assert empty["node2"] == site.fleet.saves()["node2"]
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_a_running_kube_proxy_keeps_its_services(stack: ExitStack, tmp_path: Path, way: str) -> None:
+    site = Site(stack, tmp_path, way)
+    stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
+    site.set(**POOLS)
+    site.export(pod=6)
+    assert "stored Services: forgotten" in site.review().ok().flat
+    site.write(nodenet_plan=site.plan).ok()
+    assert [stored(site, host) for host in HOSTS] == [["calico_masq"], ["calico_masq", "kube_nat_chains"]]
+    assert site.hosts_with("10.244.1.6") == ["node2"]
+    assert not site.write(nodenet_plan=site.plan).ok().changed()
+
+
+def test_a_host_that_has_only_kube_proxy_is_in_the_plan(stack: ExitStack, tmp_path: Path) -> None:
+    site = Site(stack, tmp_path, "apply")
+    stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
+    site.export(pod=6)
+    assert "keeps their Services" in site.review().ok().flat
+    site.set({"node1": POOLS})
+    assert site.is_refused("calico_masq was switched on after the plan", nodenet_plan=site.plan)
+    site.set()
+    site.write(nodenet_plan=site.plan).ok()
+    assert not stored(site, "node1") and site.hosts_with("10.244.1.6") == ["node2"]
+
+
+@pytest.mark.ci
+def test_lack_of_input_deletes_nothing(stack: ExitStack, tmp_path: Path) -> None:
+    site = Site(stack, tmp_path, "role")
+    site.set(**POOLS)
+    site.write().ok()
+    before = site.fleet.saves()
+    stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
+    without_cluster(site, calico_nat_masq_pools=None, node_egress=[])
+    text = site.write().ok().flat
+    assert "set calico_nat_masq_pools: []" in text and "keeps the Services of an earlier run" in text
+    assert site.fleet.saves() == before
+    # Only kube-proxy is a reason to forget Services.
+    assert ["kube_nat_chains" in stored(site, host) for host in HOSTS] == [False, True]
+    assert all("calico_masq" in stored(site, host) for host in HOSTS)
+    assert not site.write().ok().changed()
+
+
+def test_the_switches_overrule_the_input(stack: ExitStack, tmp_path: Path) -> None:
+    site = Site(stack, tmp_path, "role")
+    stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
+    site.set(**POOLS, node_kube_nat=True, node_calico_nat=False)
+    site.write().ok()
+    assert [stored(site, host) for host in HOSTS] == [["kube_nat_chains"]] * 2
+    without_cluster(site, node_kube_nat=True)
+    assert site.is_refused("node_cluster")
