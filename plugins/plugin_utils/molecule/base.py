@@ -95,7 +95,8 @@ class BaseCheckout(Checkout):
 
     def unversioned(self) -> list[str]:
         """Return the inventories and exports that the base shares with the working tree."""
-        paths = [Path(path).resolve() for path in (*self.settings.inventory, *self.settings.cluster)]
+        exports = () if self.settings.is_made_up else self.settings.cluster
+        paths = [Path(path).resolve() for path in (*self.settings.inventory, *exports)]
         return [path.name for path in paths if not path.is_relative_to(self._copy.resolve())]
 
     @cached_property
@@ -105,7 +106,7 @@ class BaseCheckout(Checkout):
         own = read_settings(next(filter(Path.exists, paths), find_settings(self._head.scenario)), self.project)
         return replace(own, inventory=[str(self._in_copy(Path(path))) for path in own.inventory],
                        cluster=[str(self._in_copy(Path(path))) for path in own.cluster],
-                       playbook=own.playbook and str(self._in_copy(Path(own.playbook))))
+                       playbook=own.playbook and str(self._in_copy(Path(own.playbook)))).with_cluster_in(self.work)
 
     @cached_property
     def search_paths(self) -> dict[str, str]:

@@ -14,9 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from ...module_utils.messages import first_names
+from ..common.cluster.sources import load_cluster
 from .ansible_cfg import vault_variables
 from .failure import FAILURE_FILE, FailedTask, StepFailed, playbook_failure
-from .isolation import CONTAINER_FILES, environment, isolated_playbook, repository_environment
+from .isolation import CONTAINER_FILES, environment, isolated_playbook, repository_environment, write_json
+from .made_up import made_up_cluster
 from .settings import ScenarioError, Settings, find_settings, read_settings
 from .variables import InventoryHost
 
@@ -35,7 +37,7 @@ class Checkout:
     @cached_property
     def settings(self) -> Settings:
         """The settings, with paths in this directory."""
-        return read_settings(find_settings(self.scenario), self.project)
+        return read_settings(find_settings(self.scenario), self.project).with_cluster_in(self.work)
 
     @cached_property
     def search_paths(self) -> dict[str, str]:
@@ -64,6 +66,12 @@ class Checkout:
             names = [name for name, host in hosts.items() if host.get("problem") == problem]
             raise ScenarioError(f"{first_names(names)}: {problem}")
         return hosts
+
+    def read_cluster(self, hosts: Mapping[str, InventoryHost]) -> list[Any]:
+        """Return the objects of the export. Without one, write those that fit the hosts into its place first."""
+        if self.settings.is_made_up:
+            write_json(Path(self.settings.cluster[0]), {"kind": "List", "items": made_up_cluster(hosts)})
+        return load_cluster(self.settings.cluster)
 
     def run(self, argv: Sequence[str], problem: str = "", stdin: str = "",
             variables: Mapping[str, str] | None = None) -> str:

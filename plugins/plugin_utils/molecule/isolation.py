@@ -141,6 +141,9 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
     controller = {"molecule_connection": "local_offline" if settings.playbook else "local",
                   "molecule_python": sys.executable}
     replaced = dict(_REPLACED)
+    if settings.is_made_up and playbook != _READ_VARIABLES:
+        # The real nodes have no cluster, so they get no Services.
+        replaced["node_kube_nat"] = False
     if playbook == _READ_VARIABLES:
         # Its only task runs on localhost and connects to nothing. It needs the real connections of the other hosts.
         controller["ansible_connection"] = replaced.pop("ansible_connection")

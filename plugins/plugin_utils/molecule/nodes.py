@@ -24,7 +24,7 @@ from ..common.cluster.host_nodes import NodeIndex
 from ..common.selection.destinations import Destination
 from ..common.selection.same_machines import machines_in, same_machine_warnings
 from ..common.variables.expect_variables import read_expectations
-from ..common.variables.settings import EGRESS
+from ..common.variables.settings import CALICO_MODULES, EGRESS, has_own_list
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
 from .variables import DESTINATION, TRAITS
@@ -59,8 +59,14 @@ class Node:
     @property
     def gets_rules(self) -> bool:
         """Whether the variables ask for any rules."""
-        is_on = self.switch("node_kube_nat", True) or self.switch("node_calico_nat", False)
+        is_on = self.switch("node_kube_nat", True) or any(map(self.runs_calico, CALICO_MODULES))
         return (is_on or bool(self.variables.get(EGRESS))) and self.variables.get("node_state") != "absent"
+
+    @property
+    def has_entries_for_pods(self) -> bool:
+        """Whether it has egress entries or mappings, which give rules only where their pods run."""
+        has_mappings = self.runs_calico("floating_ip") and self.variables.get("calico_nat_floating_ip_mappings")
+        return bool(has_mappings or self.variables.get(EGRESS))
 
     @cached_property
     def expectations(self) -> list[Expectation]:
@@ -79,6 +85,10 @@ class Node:
     def address(self, version: int) -> str | None:
         """Return the first address of a family."""
         return next((address for address in self.addresses if family(address) == version), None)
+
+    def runs_calico(self, module: str) -> bool:
+        """Return whether ``node_calico_nat``, or else its own list, selects one of Calico's modules."""
+        return self.switch("node_calico_nat", has_own_list(module, self.variables, self.variables.get))
 
     def switch(self, name: str, default: bool) -> bool:
         """Return a variable that is true or false."""
@@ -103,6 +113,8 @@ def find_nodes(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings:
         if item is not None and item["metadata"]["name"] not in nodes:
             # Another port or jump host changes nothing in a container.
             variables = {name: given for name, given in hosts[host].items() if name != DESTINATION}
+            if settings.is_made_up:
+                variables["node_kube_nat"] = False
             nodes[item["metadata"]["name"]] = Node(host, variables, item)
         elif host in settings.hosts:
             raise ScenarioError(f"hosts: {host} has no Node of its own in the export. Set its variable node_name")

@@ -169,6 +169,7 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
     for own in tested:
         own.place_clients(network)
     _add_services(export, [own.node for own in tested], with_stand_in, network, checks, pools)
+    without_checks = []
     for own, calico_checks in zip(tested, calico):
         # The checks of Services alone would only test the stand-in.
         first = len(checks.all) if own.node in with_stand_in else 0
@@ -176,7 +177,12 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
         own.add(network, checks)
         calico_checks.egress_checks().add(network, checks)
         if own.node.host not in {check.host for check in checks.all[first:]}:
-            raise ScenarioError("\n".join([f"there is nothing to test on {own.node.host}.", *_left_out(checks)]))
+            without_checks.append(own.node)
+    for node in without_checks:
+        # Entries that all hosts share have their pods only on some.
+        if len(without_checks) == len(tested) or not node.has_entries_for_pods:
+            raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
+        checks.left_out["hosts that have none of the pods of their entries"].add(node.host)
     return network
 
 
@@ -198,6 +204,10 @@ def _add_services(export: Export, nodes: Sequence[Node], with_stand_in: Sequence
     for node in nodes:
         if node in with_stand_in:
             checks.left_out["the real kube-proxy, for which rules from the export stand in"].add(node.host)
+        elif checks.settings.is_made_up:
+            checks.left_out["Services and the real names and addresses of pods, because there is no export"].add(
+                node.host)
+            continue
         elif not node.switch("node_kube_nat", True):
             checks.left_out["Services, because node_kube_nat is false"].add(node.host)
             continue

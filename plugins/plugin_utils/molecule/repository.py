@@ -111,7 +111,7 @@ def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = No
         raise RepositoryError(f"nodenet_ci: {short_repr(ci)} is not one of {', '.join(_CI_FILES)}")
     additions = Additions(top)
     for scenario, sources in _scenarios(top, ansible_cfg, inventories).items():
-        _add_scenario(additions, scenario, sources, _collections_setting(top, ansible_cfg))
+        _add_scenario(additions, scenario, sources, _collections_setting(top, ansible_cfg), bool(preview))
     if ci:
         _add_ci_files(additions, str(ci), preview)
         _add_requirements(additions)
@@ -139,13 +139,23 @@ def _scenarios(top: Path, ansible_cfg: Path | None, inventories: Sequence[str]) 
     return scenarios
 
 
-def _add_scenario(additions: Additions, scenario: str, sources: Sequence[str], collections_setting: str) -> None:
+def _lacks_export(top: Path, sources: Sequence[str]) -> bool:
+    """In an empty directory, the user has yet to add both inventory and export."""
+    return any((top / path).exists() for path in sources or ["inventory.yml"]) and not (top / "cluster.json").exists()
+
+
+def _add_scenario(additions: Additions, scenario: str, sources: Sequence[str], collections_setting: str,
+                  needs_export: bool) -> None:
     replacements = {_MOLECULE_DEFAULTS: _MOLECULE_DEFAULTS + collections_setting}
     if sources:
         paths = joined([quoted(path, 14) for path in sources], ", ", ",\n" + " " * 12)
         replacements["inventory: inventory.yml"] = f"inventory: [{paths}]"
     if scenario != _SCENARIO:
         replacements["cluster: cluster.json"] = f"cluster: cluster{scenario.removeprefix(_SCENARIO)}.json"
+    elif not needs_export and _lacks_export(additions.top, sources):
+        replacements["cluster: cluster.json"] = "# cluster: cluster.json"
+        additions.notes.append("There is no cluster.json, so the scenario makes up nodes and pods, and tests no "
+                               f"Services. If you have an export, set cluster in molecule/{scenario}/{SETTINGS}")
     additions.scenarios.append(scenario)
     folder, templates = additions.top / "molecule" / scenario, _TEMPLATES / "molecule"
     targets = {template: folder / template.name for template in sorted(filter(Path.is_file, templates.iterdir()))}

@@ -21,7 +21,6 @@ from ...module_utils.kube_proxy.objects.cluster import read_cluster
 from ...module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ...module_utils.messages import first_names
 from ..change.report.containers import VARIABLE, ContainerReview
-from ..common.cluster.sources import load_cluster
 from ..common.report.junit import FAILURE, Case
 from ..common.variables.entry_lists import EXPECT
 from .base import BASE, BaseCheckout
@@ -43,7 +42,7 @@ from .review import ChangeReview, ReviewRefused, changing_tasks
 from .review_files import ReviewFiles, ScenarioResult
 from .sending import send_checks
 from .settings import ScenarioError, Settings
-from .variables import TRAITS, variable_problems
+from .variables import TRAITS, InventoryHost, variable_problems
 
 #: Lines of a failed playbook that the JUnit file repeats.
 _LAST_LINES = 60
@@ -258,9 +257,13 @@ class Scenario:
     def _earlier_nodes(self) -> dict[str, EarlierNode]:
         return {name: EarlierNode(*fields) for name, fields in self._earlier["nodes"].items()} if self._revision else {}
 
+    @cached_property
+    def _hosts(self) -> dict[str, InventoryHost]:
+        return self._head.read_hosts()
+
     def host_variables(self) -> dict[str, dict[str, Any]]:
         """Return the variables of each host, as Ansible evaluates them. Raises ``ScenarioError`` for wrong ones."""
-        hosts = self._head.read_hosts()
+        hosts = self._hosts
         by_host, by_problem = defaultdict(list), defaultdict(list)
         for name, host in hosts.items():
             for problem in variable_problems(host, self._head.settings):
@@ -276,7 +279,8 @@ class Scenario:
     def _plan(self) -> Plan:
         settings, earlier = self._head.settings, self._earlier_nodes
         try:
-            return make_plan(load_cluster(settings.cluster), self.host_variables(), settings, earlier)
+            variables = self.host_variables()
+            return make_plan(self._head.read_cluster(self._hosts), variables, settings, earlier)
         except ClusterFileError as error:
             raise ScenarioError(str(error)) from None
         except _INVALID as error:
@@ -286,11 +290,13 @@ class Scenario:
 
 def _nodes_of(base: BaseCheckout) -> dict[str, EarlierNode]:
     """Raises ``ScenarioError`` or ``ValueError`` only for invalid input. Any other error is a bug."""
-    items = load_cluster(base.settings.cluster)
     hosts = json.loads(base.as_in_head(json.dumps(base.read_hosts(), ensure_ascii=False)))
+    items = []
     try:
+        items = base.read_cluster(hosts)
         export = Export(items)
-        nodes = find_nodes(export, {name: host["variables"] for name, host in hosts.items()}, Settings())
+        nodes = find_nodes(export, {name: host["variables"] for name, host in hosts.items()},
+                           Settings(is_made_up=base.settings.is_made_up))
         return {node.name: EarlierNode.of(export, node) for node in nodes}
     except _INVALID:
         # The checks take valid input for granted. The code that writes rules says what is wrong with it.

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
@@ -42,6 +42,12 @@ class Settings:
     playbook: str = ""
     tags: list[str] = field(default_factory=list)
     skip_tags: list[str] = field(default_factory=list)
+    #: The user has no export, so ``cluster`` is a file that the scenario writes. See ``made_up.py``.
+    is_made_up: bool = False
+
+    def with_cluster_in(self, work: Path) -> Settings:
+        """Return settings that have a cluster. ``work``: the directory for one that is made up."""
+        return self if self.cluster else replace(self, cluster=[str(work / "made_up_cluster.json")], is_made_up=True)
 
     def skips(self, text: str) -> bool:
         """Return whether a pattern of ``skip`` matches the name of a Service or of a check."""
@@ -72,7 +78,7 @@ def read_settings(path: Path, project: Path) -> Settings:
     except (OSError, ValueError, yaml.YAMLError) as error:
         raise ScenarioError(f"cannot read {path}: {yaml_problem(error)}") from None
     if not isinstance(content, dict):
-        raise ScenarioError(f"{path} must be a dictionary with the keys inventory and cluster")
+        raise ScenarioError(f"{path} must be a dictionary with the key inventory")
     checked = ArgumentSpecValidator(_SPEC).validate(content)
     if checked.error_messages:
         raise ScenarioError(f"{path}: {checked.errors.msg}")
@@ -80,10 +86,10 @@ def read_settings(path: Path, project: Path) -> Settings:
     for name in ("max_hosts", "max_services"):
         if values.get(name, 1) < 1:
             raise ScenarioError(f"{path}: {name}: {values[name]} is not a positive number")
+    if not values.get("inventory"):
+        raise ScenarioError(f"{path}: inventory is missing. Set it to a path")
     for name in ("inventory", "cluster"):
-        if not values.get(name):
-            raise ScenarioError(f"{path}: {name} is missing. Set it to a path")
-        values[name] = [str(project / Path(given).expanduser()) for given in values[name]]
+        values[name] = [str(project / Path(given).expanduser()) for given in values.get(name, ())]
         for absolute in values[name]:
             if not Path(absolute).exists():
                 raise ScenarioError(f"{path}: {name}: {absolute} does not exist")

@@ -42,6 +42,8 @@ class InventoryHost(TypedDict):
     misspelled: dict[str, str]
     #: Why its lists of entries cannot be joined.
     problem: NotRequired[str]
+    #: Set if it has ``node_cluster`` or ``kube_nat_services``.
+    names_services: NotRequired[bool]
 
 
 @cache
@@ -80,7 +82,10 @@ def read_host(host: str, raw: Mapping[str, Any], templar: Any) -> InventoryHost:
         return {"variables": {}, "misspelled": {}, "problem": str(error)}
     if destination := read_destination(raw, templar):
         variables[DESTINATION] = list(destination)
-    return {"variables": variables, "misspelled": without_used(dict(misspelled(raw)), raw, ())}
+    read: InventoryHost = {"variables": variables, "misspelled": without_used(dict(misspelled(raw)), raw, ())}
+    if raw.get("node_cluster") or "kube_nat_services" in variables:
+        read["names_services"] = True
+    return read
 
 
 def _join_parts(variables: dict[str, Any]) -> None:

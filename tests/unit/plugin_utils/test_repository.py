@@ -70,7 +70,8 @@ def test_a_shared_file_is_kept_and_the_missing_line_is_shown(top, name, content,
 
 @pytest.mark.parametrize(("path", "notes"), [("metal/nodenet.git", 0), ("net/nodenet", 0), ("net/rules.git", 1)])
 def test_a_git_repository_with_another_name_gets_a_note(top, path, notes):
-    write_files(top, {"requirements.yml": {"collections": [{"name": f"https://git.example/{path}", "type": "git"}]}})
+    write_files(top, {"requirements.yml": {"collections": [{"name": f"https://git.example/{path}", "type": "git"}]},
+                      "cluster.json": ""})
     assert len(find_additions(top, "github").notes) == notes
 
 

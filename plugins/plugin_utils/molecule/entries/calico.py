@@ -22,7 +22,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ....module_utils.messages import join_first, short_repr
 from ....module_utils.netfilter.model import FAMILIES
 from ...common.node.exported_pods import pool_networks_in
-from ...common.variables.settings import EGRESS
+from ...common.variables.settings import CALICO_MODULES, EGRESS, prefix_of
 from ..checks import Checks
 from ..export import Export, Item, family, plain, value
 from ..network import CLIENT, GATEWAY, PORT, Network, is_in
@@ -32,6 +32,7 @@ from .egress import OUTGOING, EgressChecks
 from .open_ports import tested_ports
 
 _MAPPINGS = "calico_nat_floating_ip_mappings"
+_MODULES = {prefix_of(module): module for module in CALICO_MODULES}
 _SHOWN = 4
 
 
@@ -149,8 +150,9 @@ class CalicoChecks:
 
     def _switched_off(self, switch: str) -> str:
         """Return why a module writes no rules on this node; empty if it does."""
-        if not self._node.switch("node_calico_nat", False):
-            return "node_calico_nat is false"
+        if not self._node.runs_calico(_MODULES[switch]):
+            is_off = "node_calico_nat" in self._node.variables
+            return "node_calico_nat is false" if is_off else "neither their list nor node_calico_nat is set"
         if not self._node.switch(switch, True):
             return f"{switch} is false"
         if switch == "calico_nat_service_loop_block" and self._action == "disabled":

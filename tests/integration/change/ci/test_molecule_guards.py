@@ -279,7 +279,7 @@ def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
 @pytest.mark.play
 @pytest.mark.parametrize(("step", "files", "options", "message"), [
     ("verify", {}, [], "Run molecule converge first"),
-    ("create", {"config/settings.yml": "inventory: ."}, [], "cluster is missing"),
+    ("create", {"config/settings.yml": "cluster: ."}, [], "inventory is missing"),
     ("verify", {}, ["--skip-tags=all"], "before it ran the step"),
     ("destroy", {}, ["--tags=other"], "before it ran the step")])
 def test_a_run_that_tests_nothing_replaces_the_junit_file(tmp_path, step, files, options, message):

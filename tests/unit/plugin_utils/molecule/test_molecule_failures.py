@@ -126,11 +126,11 @@ def test_bad_input_replaces_the_review_of_an_earlier_run(files, tmp_path, monkey
     monkeypatch.setattr("os.geteuid", lambda: 0)
     files.save(NO_LOSS._replace(tests="Verify has passed"))
     (tmp_path / "config").mkdir()
-    (tmp_path / "config/settings.yml").write_text("inventory: .")
+    (tmp_path / "config/settings.yml").write_text("cluster: .")
     folders = {"MOLECULE_SCENARIO_DIRECTORY": tmp_path, "MOLECULE_PROJECT_DIRECTORY": tmp_path,
                "MOLECULE_EPHEMERAL_DIRECTORY": tmp_path / "work", "NODENET_BASE": "main"}
     with pytest.raises(ScenarioError):
         Scenario({name: str(path) for name, path in folders.items()}, print).run("create")
     title, cause, *others = first_lines(files)
-    assert title == "# Molecule has failed in the step create" and "cluster is missing" in cause
+    assert title == "# Molecule has failed in the step create" and "inventory is missing" in cause
     assert others == ["- The review has not run", "- Verify has not run"]

@@ -100,7 +100,7 @@ def test_limits_keep_different_services_and_are_reported(monkeypatch):
     text = "\n".join(summary(plan))
     assert "Services beyond max_services (13): a/copy-" in text
     assert "by the setting skip: default/dns, default/web: node port, tcp 172.18.0.11 30080" in text
-    assert "masquerading, because node_calico_nat is false: node-1" in text
+    assert "masquerading, because neither their list nor node_calico_nat is set: node-1" in text
     monkeypatch.setattr(services, "MAX_ENDPOINTS", 7)
     assert "default/web" in plan_of().checks.left_out["Services beyond the limit of 7 endpoints"]
 
@@ -210,7 +210,7 @@ def test_names_that_go_into_commands_are_checked():
 
 
 @pytest.mark.parametrize(("text", "message"), [
-    ("", "must be a dictionary"), ("inventory: .", "cluster is missing"),
+    ("", "must be a dictionary"), ("cluster: .", "inventory is missing"),
     ("{inventory: ., cluster: gone.json}", "cluster: .*gone.json does not exist"),
     ("{inventory: ., cluster: ., host: [a]}", "host. Supported"),
     ("{inventory: ., cluster: ., max_hosts: 0}", "max_hosts: 0 is not a positive number"),
