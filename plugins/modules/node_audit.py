@@ -36,7 +36,7 @@ options:
       - The modules whose rules are compared, each with its options. The keys are V(kube_nat_chains), V(calico_masq),
         V(floating_ip), V(service_loop_block), V(calico_host_ips) and V(egress_nat).
       - By default, modules and options come from the variables of the role C(metal.nodenet.node). Without the variable
-        C(node_calico_nat), Calico's rules are compared if O(snapshot) has Calico.
+        C(node_calico_nat), Calico's rules are compared if their list is set, or if O(snapshot) has Calico.
     type: dict
   saves:
     description:

@@ -1,8 +1,5 @@
 ---
 node_prerequisites: true
-# Without a value, a module runs if it has input.
-node_kube_nat: null
-node_calico_nat: null
 node_persistence: true
 node_remember: "{{ node_persistence }}"
 node_cluster: []

@@ -52,7 +52,8 @@ class LifeController:
             (self.folder / f"pinned-{name}.yml").write_text(json.dumps(pinned))
         self.variables = {
             "ansible_pipelining": True, "ansible_become": False, "node_cluster": "cluster.json",
-            "node_calico_nat": True, "node_prerequisites": False, "node_refuse": ["losses"],
+            # With node_kube_nat, a write also stores its options beside a kube-proxy that is to stay.
+            "node_kube_nat": True, "node_calico_nat": True, "node_prerequisites": False, "node_refuse": ["losses"],
             "nodenet_dir": str(self.folder / "reports"), "nodenet_serial": [1, "100%"],
             "kube_nat_localhost_nodeports": False, "calico_nat_host_ips": False,
             "nodenet_probes": [{"name": "the test", "retries": 0,

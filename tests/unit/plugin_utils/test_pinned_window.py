@@ -126,7 +126,8 @@ def test_more_protection_is_accepted(plan):
 @pytest.mark.parametrize("name", OF_PREVIEWS)
 def test_a_variable_of_a_preview_stops_the_run_with_its_name(name):
     of_task = SimpleNamespace(hosts="all", serial=[], strategy="linear")
-    action = SimpleNamespace(_task=SimpleNamespace(check_mode=False, throttle=0, get_play=lambda: of_task))
+    action = SimpleNamespace(_task=SimpleNamespace(check_mode=False, throttle=0, get_play=lambda: of_task,
+                                                   module_defaults=[]))
     entry = HostEntry(action, play("apply", {name: "store"}), RoleRequest(), HostRecord("node1", ["play-node-1"]))
     with pytest.raises(ValueError, match=f"^{name} is set"):
         entry.settings()

@@ -8,14 +8,10 @@ from __future__ import annotations
 import pytest
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
-from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import BEFORE_RULES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
-    warn_about_unused_entries,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, audited_modules
 
 
 def variables(**own):
@@ -50,9 +46,15 @@ def test_an_invalid_variable_of_prerequisites_is_named(name, value):
         prepare_arguments(variables(**{name: value}), BEFORE_RULES)
 
 
-@pytest.mark.parametrize(("switch", "warns"), [({}, True), ({"node_calico_nat": False}, False)])
-def test_entries_of_calico_get_a_warning_until_the_user_decides(monkeypatch, switch, warns):
-    shown = []
-    monkeypatch.setattr(Display(), "warning", shown.append)
-    warn_about_unused_entries(variables(calico_nat_service_loop_block_cidrs=["10.96.0.0/12"], **switch))
-    assert any("because node_calico_nat is not set" in text for text in shown) == warns
+@pytest.mark.parametrize(("own", "expected"), [
+    ({}, []), ({"node_cluster": "cluster.json"}, ["kube_nat_chains"]), ({"node_cluster": None}, ["kube_nat_chains"]),
+    ({"nodenet_cluster_api": {}}, ["kube_nat_chains"]), ({"kube_nat_services__web": []}, ["kube_nat_chains"]),
+    ({"node_kube_nat": True}, ["kube_nat_chains"]), ({"node_kube_nat": False, "node_cluster": "cluster.json"}, []),
+    ({"calico_nat_masq_pools": []}, ["calico_masq"]), ({"calico_nat_masq_pools": None}, []),
+    ({"calico_nat_floating_ip_mappings__mail": [], "node_egress": []}, ["floating_ip", "egress_nat"]),
+    ({"calico_nat_service_loop_block_pools": [{"cidr": "10.244.0.0/16"}]}, []),
+    ({"calico_nat_masq_pools": [], "calico_nat_masq": False}, []),
+    ({"calico_nat_masq_pools": [], "node_calico_nat": False}, []),
+    ({"node_calico_nat": True}, ["calico_masq", "floating_ip", "service_loop_block", "calico_host_ips"])])
+def test_a_module_runs_if_it_has_input(own, expected):
+    assert audited_modules(variables(**own), has_calico=False) == expected

@@ -129,7 +129,8 @@ def test_a_module_leaves_to_the_verdict_what_the_gate_refuses(monkeypatch):
                        "kube_nat_refuse": ["losses"]}).with_defaults()
 
     def own_refusals(gate):
-        return steps.read_steps(None, given, [KUBE_NAT, CALICO_NAT], RoleRequest(), gate, {})[MASQ].values["refuse"]
+        options = steps.read_steps(None, given, [KUBE_NAT, CALICO_NAT], RoleRequest(), gate, {}, [MASQ])
+        return options[MASQ].values["refuse"]
 
     assert Gate.of(given).refused_by(MASQ) == ["losses", "dropped", "rejected"]
     assert (own_refusals(Gate.of(given)), own_refusals(Gate(["dropped"]))) == ([], ["rejected"])

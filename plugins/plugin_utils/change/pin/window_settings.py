@@ -151,7 +151,9 @@ def _host_value(name: str, variables: Variables) -> Any:
 
 def _storage(variables: Variables) -> dict[str, Any]:
     """Return ``node_persistence``, and the directory in which each module stores its configuration, or null."""
-    unstored, directory = unstored_modules(variables), os.path.normpath(str(variables.read("node_state_dir")))
+    # A pinned run can get its cluster from the plan.
+    unstored = unstored_modules(variables, has_cluster=True)
+    directory = os.path.normpath(str(variables.read("node_state_dir")))
     return {"node_persistence": variables.is_on("node_persistence", True),
             "directories": {module: None if module in unstored else directory
-                            for module in audited_modules(variables, has_calico=False)}}
+                            for module in audited_modules(variables, has_calico=False, has_cluster=True)}}

@@ -50,6 +50,8 @@ class HostChanges(NamedTuple):
     #: What its sysctls do to connections, and the gate that judges this if it has no modules.
     harms: Sequence[NodeHarm] = ()
     gate: Gate = Gate()
+    #: See ``HostEntry``.
+    has_kept_proxy: bool = False
 
     @classmethod
     def of_modules(cls, host: str, modules: Sequence[ModuleResult], outlook: Mapping[str, Any]) -> HostChanges:

@@ -83,6 +83,8 @@ class Fleet:
     equal_rules: dict[str, str] = field(default_factory=dict)
     #: The hosts on which kube-proxy runs without a follower, although the collection is to manage its rules.
     beside_proxy: list[str] = field(default_factory=list)
+    #: The hosts that get no rules of Services from their input, because kube-proxy runs.
+    kept_by_proxy: list[str] = field(default_factory=list)
     #: The hosts by warning, for those of ``warnings`` that matter only if rules are written.
     idle_warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The hosts on which a write would fail, because another program manages the rules.
@@ -149,6 +151,8 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
         fleet.beside_proxy += [host] * any(map(_is_beside_proxy, modules))
+        if record.has_kept_proxy:
+            fleet.kept_by_proxy.append(host)
         for warning in record.warnings:
             fleet.warnings.setdefault(warning, []).append(host)
         if any(module.has_obstacle for module in modules):
@@ -189,6 +193,9 @@ def _is_beside_proxy(module: ModuleResult) -> bool:
 
 def _add_choice(fleet: Fleet) -> None:
     """Say how to keep or replace kube-proxy. Where the rules differ, the warning of the module says it."""
+    if fleet.kept_by_proxy:
+        fleet.entries.append(Entry(EntryKind.NOTE, "kube-proxy keeps the Services. To replace it, hand over to the "
+                                   "role follow: see docs/follow.md", fleet.kept_by_proxy))
     if fleet.beside_proxy and not fleet.unwritable:
         fleet.entries.append(Entry(EntryKind.NOTE, f"kube-proxy writes the rules of Services. {PROXY_CHOICE}",
                                    fleet.beside_proxy, shows_hosts=False))

@@ -35,7 +35,6 @@ from ...common.variables.near_misses import refuse_near_misses
 from ...common.variables.preview_variables import preview_variable
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import (
-    CALICO_MODULES,
     KUBE_PROXY,
     SOURCE_VARIABLES,
     Options,
@@ -90,7 +89,8 @@ class HostEntry:
         self.is_check = bool(self._task.check_mode)
         #: Whether :meth:`settings` has found that the host is no Node, and has given it no steps.
         self.is_left_out = False
-        self._has_kept_proxy = False
+        #: Whether the host has input for Services, and has left them to its kube-proxy.
+        self.has_kept_proxy = False
 
     @cached_property
     def variables(self) -> Variables:
@@ -172,7 +172,7 @@ class HostEntry:
         if self.modules == [KUBE_PROXY] or is_given("kube_nat_services", self.variables):
             show_warning(_KEPT_BY_PROXY)
         self.variables = self.variables.with_values({"node_kube_nat": False})
-        self._has_kept_proxy = True
+        self.has_kept_proxy = KUBE_PROXY in self.modules
         del self.modules, self.window_settings
 
     def _may_keep_proxy(self, steps: Mapping[str, Options]) -> bool:
@@ -257,11 +257,10 @@ class HostEntry:
         if name := preview_variable(variables):
             raise ValueError(f"{name} is set, but this run is for the objects that the cluster has. Apply the "
                              "manifests with kubectl, and remove this variable. Only metal.nodenet.plan previews them")
-        if not (self.modules or self._has_kept_proxy):
-            if KUBE_PROXY in self._without_input:
-                show_warning(_NO_INPUT)
-            elif self.request.plan_name and set(self._without_input).isdisjoint(CALICO_MODULES):
-                raise ValueError("there is nothing to plan, because all modules are switched off")
+        if not self.modules and KUBE_PROXY in self._without_input:
+            show_warning(_NO_INPUT)
+        elif not self.modules and self.request.plan_name and self.given.switch("node_kube_nat") is False:
+            raise ValueError("there is nothing to plan, because all modules are switched off")
         if wants_pod(variables.get):
             show_warning(NOT_THROUGH_PODS)
 

@@ -114,7 +114,7 @@ def as_saved(changes: HostChanges, entry: HostEntry, modules: NodeModules, plan:
         warnings.append(_WITHOUT_CALICO)
     return changes._replace(pins=plain({**pins, **input_pins(modules.sent, plan.results), "play": play}),
                             cluster=_cluster_note(settings), protections=describe_protections(window_settings),
-                            warnings=warnings)
+                            warnings=warnings, has_kept_proxy=entry.has_kept_proxy)
 
 
 def _cluster_note(settings: HostSettings) -> str:

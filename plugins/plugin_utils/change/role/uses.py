@@ -190,6 +190,7 @@ def joined_record(host: str, records: Sequence[HostChanges]) -> HostChanges:
                              protections=later.protections or joined.protections,
                              system=list(dict.fromkeys([*joined.system, *later.system])),
                              harms=list(dict.fromkeys([*joined.harms, *later.harms])), gate=later.gate,
+                             has_kept_proxy=later.has_kept_proxy or joined.has_kept_proxy,
                              warnings=list(dict.fromkeys([*joined.warnings, *later.warnings])))
     return joined
 

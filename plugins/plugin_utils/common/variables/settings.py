@@ -213,13 +213,14 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
     return options
 
 
-def unstored_modules(variables: Variables) -> list[str]:
-    """Return the modules of the role ``node`` whose configuration the user does not want to keep on the node."""
+def unstored_modules(variables: Variables, has_cluster: bool = False) -> list[str]:
+    """Return those of :func:`audited_modules` whose configuration the user does not want to keep on the node."""
     def is_stored(module: str) -> bool:
         name, value = _first_set([_role_name(module, "remember"), "node_remember"], variables)
         return value is not None and as_switch(name, value)
 
-    return [module for module in audited_modules(variables, has_calico=False) if not is_stored(module)]
+    modules = audited_modules(variables, has_calico=False, has_cluster=has_cluster)
+    return [module for module in modules if not is_stored(module)]
 
 
 def role_options(module: str, arguments: Mapping[str, Any], variables: Variables,
@@ -319,6 +320,7 @@ def role_variables(module: str) -> Mapping[str, str]:
 def _own_variables() -> set[str]:
     """Return the variables of the collection. Users have others with the same prefixes."""
     return {*PLAYBOOK_VARIABLES, *ROLE_DEFAULTS, *NODE_VARIABLES.values(), *map(prefix_of, CALICO_MODULES), EXPECT,
+            "node_kube_nat", "node_calico_nat",
             *(name for module in MODULE_ORDER for name in role_variables(module).values())}
 
 

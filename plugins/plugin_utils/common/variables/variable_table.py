@@ -292,7 +292,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
         may_be_empty=True),
     "node_calico_nat": PlaybookVariable("bool", "verify", {
         "verify": "switches the writing of Calico's rules on. An audit compares them if this is true, or if it is not "
-                  "set and the cluster has Calico"},
+                  "set and their list is, or the cluster has Calico"},
         per_host=True),
     "follow_kubeconfig": PlaybookVariable("path", "follow", {
         "follow": "kubeconfig that may create the account. With follow_context, it defaults to that of "

@@ -21,8 +21,8 @@ pytestmark = pytest.mark.play
 CALICO: dict[str, Any] = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
                           "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
                           "calico_nat_service_loop_block_cidrs": []}
-TAKEN = "the collection will write them instead of kube-proxy, because node_kube_nat is true"
-LEFT = "the collection leaves them to kube-proxy, because node_kube_nat is false"
+TAKEN = "the collection will write them instead of kube-proxy (see node_kube_nat)"
+LEFT = "the collection leaves them to kube-proxy (see node_kube_nat)"
 
 
 @pytest.fixture

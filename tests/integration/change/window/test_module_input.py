@@ -79,7 +79,8 @@ def test_a_running_kube_proxy_keeps_its_services(stack: ExitStack, tmp_path: Pat
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
     site.set(**POOLS)
     site.export(pod=6)
-    assert "stored Services: forgotten" in site.review().ok().flat
+    text = site.review().ok().flat
+    assert "stored Services: forgotten" in text and "kube-proxy keeps the Services" in text
     site.write(nodenet_plan=site.plan).ok()
     assert [stored(site, host) for host in HOSTS] == [["calico_masq"], ["calico_masq", "kube_nat_chains"]]
     assert site.hosts_with("10.244.1.6") == ["node2"]

@@ -498,11 +498,3 @@ def test_plan_and_apply_judge_a_null_in_the_cluster_objects(tmp_path, nft_node):
     for playbook in ("plan", "apply"):
         fleet.playbook(playbook, **{OBJECTS: lost}).failed(f"{OBJECTS}[0].spec.loadBalancerSourceRanges is null")
     assert fleet.saves() == before
-
-
-@pytest.mark.play
-def test_role_and_plan_warn_about_entries_without_node_calico_nat(fleet):
-    def warns(run):
-        return "because node_calico_nat is not set" in run.ok().flat
-
-    assert warns(fleet.role("node", "--check")) and warns(fleet.playbook("plan"))
