@@ -15,7 +15,7 @@ pytestmark = pytest.mark.spoils_lab
 
 WINDOW = {"nodenet_plan": ".nodenet/plan.json", "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True,
           "kube_nat_mode": "{{ 'nftables' if inventory_hostname == 'node3' else 'iptables' }}",
-          "node_prerequisites": False, "nodenet_serial": [1, 2]}
+          "node_prerequisites": False, "nodenet_serial": [1, 2], "node_kube_nat": True}
 
 
 def set_port(lab, port):

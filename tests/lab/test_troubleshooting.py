@@ -355,7 +355,7 @@ def test_the_message_about_a_missing_service(site):
 def test_the_messages_about_root_and_other_programs(site):
     site.set(ansible_become=False)
     assert_message(site.type(REVIEW), "this task needs root")
-    site.set(**CHANGE)
+    site.set(**CHANGE, node_kube_nat=True)
     site.proxies["node1"].start()
     assert_message(site.type(REVIEW.removesuffix("--check")), "… takeover")
     site.set(node_kube_nat=False)

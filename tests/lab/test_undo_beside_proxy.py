@@ -44,6 +44,7 @@ def test_no_connection_is_lost_by_the_write_its_undo_and_remove(lab: Lab) -> Non
         save_readme_files(lab)
         # docs/follow.md, "From kube-proxy to follow": its mode is not that in kube-proxy's ConfigMap.
         lab.ctl.write(f"{SITE}/host_vars/node3.yml", "kube_nat_mode: nftables")
+        lab.ctl.write(f"{SITE}/group_vars/nodes/services.yml", "node_kube_nat: true")
         clients = start_clients(lab, cleanup)
         assert "equal those of the running kube-proxy" in _type(lab, check).flat
         written = _type(lab, write)

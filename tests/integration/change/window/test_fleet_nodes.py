@@ -160,7 +160,7 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
         (tmp_path / name).mkdir(exist_ok=True)
         stack.enter_context(running("kube-proxy", host, tmp_path / name))
     site.set(node_state_dir=f"{tmp_path}/other/{{{{ inventory_hostname }}}}", node_persistence=False,
-             node_remember=True)
+             node_remember=True, node_kube_nat=True)
     # The second plan has a cached result.
     for _round in range(2):
         run = site.review().ok()
@@ -186,7 +186,7 @@ def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysc
     stack.enter_context(running("kube-proxy", host, tmp_path))
     host.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
     site.export(pod=6)
-    site.set(node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
+    site.set(node_kube_nat=True, node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
              prerequisites_sysctl_file=str(sysctls), prerequisites_modules_file=str(tmp_path / "modules.conf"))
     review = site.review("--limit=node1").ok()
     assert "hand over to the role follow" in review.flat and "nodenet_plan" not in review.flat

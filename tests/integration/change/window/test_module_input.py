@@ -13,8 +13,10 @@ from typing import Any
 
 import pytest
 from support.fakes.programs import running
+from support.harness.commits import PREVIOUS_RELEASE
 from support.harness.node import node
 from support.networks.reviewed_site import HOSTS, Site
+from upgrade.record import FOLDER, RELEASES, copy
 
 pytestmark = pytest.mark.play
 POOLS: dict[str, Any] = {"calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
@@ -114,6 +116,16 @@ def test_lack_of_input_deletes_nothing(stack: ExitStack, tmp_path: Path) -> None
     assert ["kube_nat_chains" in stored(site, host) for host in HOSTS] == [False, True]
     assert all("calico_masq" in stored(site, host) for host in HOSTS)
     assert not site.write().ok().changed()
+
+
+def test_an_installed_follower_begins_a_handover(stack: ExitStack, tmp_path: Path) -> None:
+    site = Site(stack, tmp_path, "role")
+    stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
+    recorded = RELEASES / PREVIOUS_RELEASE / "following/state/follow/configuration.json"
+    copy(recorded, site.fleet.state_dir("node1") / "follow/configuration.json", FOLDER, tmp_path)
+    text = site.review("--limit=node1").ok().flat
+    assert "forgotten" not in text and "kube-proxy keeps the Services" not in text
+    assert "kube_nat_chains" in site.fleet.read(site.plan)["hosts"]["node1"]
 
 
 def test_the_switches_overrule_the_input(stack: ExitStack, tmp_path: Path) -> None:
