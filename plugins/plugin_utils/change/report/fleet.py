@@ -170,7 +170,8 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     modules_by_host = {host: group.modules for host, group in alone.items()}
     fleet.entries += [*pod_service_entries(modules_by_host),
                       *missing_effect_entries(fleet.verdict, fleet.entries, has_all_hosts),
-                      *missing_pod_entries(modules_by_host, has_all_hosts), *redundant_pool_notes(evidence)]
+                      *missing_pod_entries({} if fleet.failed else modules_by_host, has_all_hosts),
+                      *redundant_pool_notes(evidence)]
     _add_choice(fleet)
     _add_expectations(fleet, has_all_hosts)
     fleet.entries[:0] = writer_entries(modules_by_host, bool(fleet.containers))
