@@ -9,11 +9,12 @@ iptables and of the CNIs. The first translation of a connection is final, so no 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 
-from ..model import IPV4
+from ..model import IPV4, IPV6
 from .model import EMPTY_TABLE, NFT_FAMILIES, SET, NftChain, NftSet, NftTable
-from .spelling import address_set
+from .spelling import address_set, networks_in
 
 TABLE = "nodenet"
 FLOATING_IP_MODULE, EGRESS_MODULE = "floating_ip", "egress_nat"
@@ -23,6 +24,12 @@ FIP_DNAT, FIP_SNAT = "fip-dnat", "fip-snat"
 FIP_PREROUTING, FIP_OUTPUT, FIP_OUTGOING, FIP_FORWARD = "fip-prerouting", "fip-output", "fip-outgoing", "fip-forward"
 FIP_ANNOUNCED, FIP_NODES = "fip-announced", "fip-nodes"
 EGRESS, EGRESS_NODES = "egress", "egress-nodes"
+#: The chain of each module that chooses sources, and its set of nodes.
+_INNER_PARTS = {FLOATING_IP_MODULE: (FIP_OUTGOING, FIP_NODES), EGRESS_MODULE: (EGRESS, EGRESS_NODES)}
+_TO_GROUPS = {IPV4: ("ip daddr 224.0.0.0/4 return", "ip daddr 255.255.255.255 return",
+                     "fib daddr type broadcast return"),
+              IPV6: ("ip6 daddr ff00::/8 return",)}
+_to_pods = re.compile(r"ip6? daddr (?:\{ )?([0-9a-f.:/, -]+?)(?: \})? return").fullmatch
 
 
 def is_own_table(name: str) -> bool:
@@ -72,8 +79,21 @@ def set_of_addresses(family: str, addresses: Iterable[str]) -> NftSet:
 
 
 def inner_connections(family: str, pod_networks: Collection[str]) -> list[str]:
-    """Return the rules that leave the connections to Services, with kube-proxy's mark, and to pods as they are."""
-    rules = ["ct status dnat return", "meta mark & 0x00004000 == 0x00004000 return"]
+    """Return the rules for the packets that keep their source.
+
+    These go to a Service, have kube-proxy's mark, are multicast or broadcast, or go to a pod. A bridge can pass the
+    packets between its pods to netfilter, too.
+    """
+    rules = ["ct status dnat return", "meta mark & 0x00004000 == 0x00004000 return", *_TO_GROUPS[family]]
     if pod_networks:
         rules.append(f"{NFT_FAMILIES[family]} daddr {address_set(pod_networks)} return")
     return rules
+
+
+def inner_addresses(table: NftTable | None, module: str) -> tuple[list[str], list[str]]:
+    """Return the networks of pods and the addresses of nodes that the rules of a module have."""
+    chain, nodes = _INNER_PARTS[module]
+    matches = (_to_pods(rule) for rule in rules_of(table, chain) if rule not in (*_TO_GROUPS[IPV4], *_TO_GROUPS[IPV6]))
+    texts = [text for match in matches if match for text in match[1].split(", ")]
+    addresses = (table or EMPTY_TABLE).sets.get(nodes)
+    return networks_in(texts), list(addresses.elements) if addresses else []
