@@ -142,6 +142,7 @@ class Comparison(NamedTuple):
         """Return the options that the node has. Raises ``NetfilterError`` and ``ValueError``."""
         params, earlier = self.params, earlier_runs_on(self.module.name, context.node)
         reason: Message = ""
+        context.only_compares = True
         if isinstance(params, ProxyParams):
             params = replace(params, node_name=params.node_name or context.node.hostname(),
                              has_stopped_proxy=self.has_stopped_proxy(context.node))

@@ -1,37 +1,49 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Which addresses are inside the cluster. Connections to them keep the source that other rules give them."""
+"""Which addresses are inside the cluster. Connections to them keep the source that other rules give them.
+
+The answer has three parts: the objects, the option ``pod_networks``, and what a run has found on the nodes. The package
+``inside`` finds the last part, and the last-applied configuration keeps it. So the node agent gets the same answer at
+boot and after a flush, and reads no rules of other programs for it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import chain
 from typing import Any, NamedTuple
 
 from ..messages import short_repr
 from ..netfilter.rules.addresses import family_of, parse_address, parse_network
 from .lenient import list_or_empty, mappings_among, value_at
 
+#: The key in ``Configuration.kept``.
+KEPT_INSIDE = "inside"
+
 
 class ClusterAddresses(NamedTuple):
-    """The networks of pods and the addresses of Nodes, sorted. It can be stored as JSON."""
+    """The networks of pods and the addresses of nodes, sorted. It can be stored as JSON."""
 
     pods: Sequence[str] = ()
     nodes: Sequence[str] = ()
 
     @classmethod
-    def of(cls, objects: Iterable[Any], pod_networks: Iterable[object] | None = None) -> ClusterAddresses:
-        """Read Nodes and IPPools, and add the option ``pod_networks``. Raises ``ValueError`` if that is invalid."""
-        pods, nodes = set(map(_given_network, pod_networks or ())), set[str]()
-        for item in mappings_among(list(objects)):
-            for text in _networks_of(item):
-                with suppress(ValueError):
-                    pods.add(parse_network(str(text)).text)
-            if item.get("kind") == "Node":
-                texts = (str(entry.get("address")) for entry in mappings_among(value_at(item, "status", "addresses")))
-                nodes.update(parse_address(text).text for text in texts if family_of(text))
-        return cls(sorted(pods), sorted(nodes))
+    def of(cls, objects: Iterable[Any], pod_networks: Iterable[object] | None = None,
+           found: FoundInside | None = None) -> ClusterAddresses:
+        """Return the answer. Raises ``ValueError`` if the option ``pod_networks`` is invalid."""
+        given, found = list(map(_given_network, pod_networks or ())), found or FoundInside()
+        if found.audited is not None:
+            return found.audited
+        items = list(mappings_among(list(objects)))
+        nodes = _addresses(entry.get("address") for node in _of_kind(items, "Node")
+                           for entry in mappings_among(value_at(node, "status", "addresses")))
+        closed = closed_pools(items)
+        pools = [pool for pool in networks_among(value_at(item, "spec", "cidr") for item in _of_kind(items, "IPPool"))
+                 if pool not in closed]
+        of_input = cls([*given, *pod_cidrs(items), *pools, *_with_endpoints(closed, items, nodes)], nodes)
+        return of_input.joined([cls(networks) for networks in found.networks.values()]).joined(found.hosts.values())
 
     def joined(self, others: Iterable[ClusterAddresses]) -> ClusterAddresses:
         """Return these addresses together with others."""
@@ -48,6 +60,41 @@ class ClusterAddresses(NamedTuple):
         return any(parse_network(network).contains(wanted) for network in self.pods)
 
 
+class FoundInside(NamedTuple):
+    """What a run has found on the nodes."""
+
+    #: The networks of pods that this node shows, by their source.
+    networks: Mapping[str, Sequence[str]] = {}
+    #: What each host of the play shows, by its name in the inventory. Empty if the objects have Nodes.
+    hosts: Mapping[str, ClusterAddresses] = {}
+    #: Which of Node and IPPool the objects had.
+    kinds: Sequence[str] = ()
+    #: The whole answer, if an audit has decided it. It is never kept.
+    audited: ClusterAddresses | None = None
+
+    @classmethod
+    def from_kept(cls, kept: Mapping[str, Any]) -> FoundInside | None:
+        """Read the result of :meth:`to_kept`; None if no run has kept one. Raises ``ValueError`` if it is damaged."""
+        fields = kept.get(KEPT_INSIDE)
+        if fields is None:
+            return None
+        try:
+            networks = {source: [parse_network(text).text for text in texts]
+                        for source, texts in fields["networks"].items()}
+            hosts = {name: ClusterAddresses([parse_network(text).text for text in pods],
+                                            [parse_address(text).text for text in nodes])
+                     for name, (pods, nodes) in fields["hosts"].items()}
+            return cls(networks, hosts, list(fields["kinds"]))
+        except (LookupError, TypeError, AttributeError, ValueError) as error:
+            raise ValueError(f"the last-applied configuration is damaged: kept.{KEPT_INSIDE}: {error!r}") from None
+
+    def to_kept(self) -> dict[str, Any]:
+        """Return the part of ``Configuration.kept``."""
+        return {KEPT_INSIDE: {"networks": {source: list(texts) for source, texts in self.networks.items()},
+                              "hosts": {name: list(map(list, host)) for name, host in self.hosts.items()},
+                              "kinds": list(self.kinds)}}
+
+
 def unknown_pods_error(place: str, family: str, address: str = "") -> ValueError:
     """Return the error for an entry that would also translate connections to pods. ``address``: such a pod."""
     lack = f"no known network of pods has {address}" if address else f"no {family} network of pods is known"
@@ -55,16 +102,50 @@ def unknown_pods_error(place: str, family: str, address: str = "") -> ValueError
                       "the Nodes and their podCIDRs, or with Calico's IPPools, or set pod_networks")
 
 
-def _networks_of(item: dict[str, Any]) -> Iterator[object]:
-    if item.get("kind") == "Node":
-        yield value_at(item, "spec", "podCIDR")
-        yield from list_or_empty(value_at(item, "spec", "podCIDRs"))
-    elif item.get("kind") == "IPPool" and value_at(item, "spec", "allowedUses") != ["LoadBalancer"]:
-        yield value_at(item, "spec", "cidr")
+def pod_cidrs(objects: Sequence[Any]) -> list[str]:
+    """Return the podCIDRs of all Nodes."""
+    return networks_among(chain.from_iterable(
+        (value_at(node, "spec", "podCIDR"), *list_or_empty(value_at(node, "spec", "podCIDRs")))
+        for node in _of_kind(objects, "Node")))
+
+
+def closed_pools(objects: Sequence[Any]) -> list[str]:
+    """Return the IPPools that give no new pod an address. Most of them only exempt a network from masquerading."""
+    return networks_among(value_at(pool, "spec", "cidr") for pool in _of_kind(objects, "IPPool")
+                          if value_at(pool, "spec", "disabled") is True
+                          or value_at(pool, "spec", "allowedUses") == ["LoadBalancer"])
+
+
+def networks_among(texts: Iterable[object]) -> list[str]:
+    """Return the valid CIDRs in their canonical form, without those that have all addresses."""
+    networks = []
+    for text in texts:
+        with suppress(ValueError):
+            if (network := parse_network(str(text))).length:
+                networks.append(network.text)
+    return networks
+
+
+def _with_endpoints(pools: Sequence[str], objects: Sequence[Any], nodes: Sequence[str]) -> Iterator[str]:
+    """Yield the pools in which a pod is an endpoint. External endpoints have no Node."""
+    if not (pools and nodes):
+        return
+    texts = {str(text) for item in _of_kind(objects, "EndpointSlice")
+             for endpoint in mappings_among(item.get("endpoints")) if endpoint.get("nodeName")
+             for text in list_or_empty(endpoint.get("addresses"))}
+    pods = list(map(parse_address, set(_addresses(texts)).difference(nodes)))
+    yield from (pool for pool in pools if any(map(parse_network(pool).contains, pods)))
+
+
+def _addresses(texts: Iterable[object]) -> list[str]:
+    return [parse_address(text).text for text in map(str, texts) if family_of(text)]
+
+
+def _of_kind(objects: Sequence[Any], kind: str) -> list[dict[str, Any]]:
+    return [item for item in objects if isinstance(item, dict) and item.get("kind") == kind]
 
 
 def _given_network(text: object) -> str:
-    with suppress(ValueError):
-        if (network := parse_network(str(text))).length:
-            return network.text
+    for network in networks_among([text]):
+        return network
     raise ValueError(f"pod_networks: {short_repr(text)} is not the CIDR of a network of pods")

@@ -65,6 +65,8 @@ class RunContext:
         self.may_write = True
         #: Whether the plan has repairs that affect no packet. To an audit they are no drift, so it only warns.
         self.with_repairs = True
+        #: True in an audit, which need not have the input that the write had.
+        self.only_compares = False
         #: Whether stale flows are also read before rules are written. Without that, the new rules are in force earlier,
         #: but a node whose flows cannot be read fails only afterwards.
         self.counts_flows_first = True

@@ -9,18 +9,17 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from ...cluster.kinds import kinds_read
 from ...felix.detect.selector import selects
+from ...netfilter.kernel.routes import BIRD_PROTOCOL, FELIX_PROTOCOL
 from ...trace.model.ranges import intersect
 from ..family_view import FamilyView
 from .cni import IPIP, VXLAN, BgpSetup, Cni, ExpectedRoute, PodPool, canonical_address, field_of
 
 _BGP_PORT = 179
-#: The values of ``Route.protocol``.
-_BIRD, _FELIX = 12, 80
 
 
 def bgp_setup(calico: Cni, view: FamilyView, nodes_with: Callable[[str], Collection[str]]) -> BgpSetup | None:
     """Return the sessions of a node; None if nothing shows that routes to pods depend on BGP."""
-    has_bird_routes = any(route.protocol == _BIRD for route in view.pod_routes)
+    has_bird_routes = any(route.protocol == BIRD_PROTOCOL for route in view.pod_routes)
     if not _needs_bgp(calico, view, has_bird_routes):
         return None
     configuration = calico.of_kind("BGPConfiguration").get("default", {})
@@ -65,7 +64,7 @@ def _needs_bgp(calico: Cni, view: FamilyView, has_bird_routes: bool) -> bool:
     if has_bird_routes:
         return True
     # Another program routes the pods of other nodes, such as Felix itself.
-    if view.pod_gateways or any(route.protocol == _FELIX for route in view.pod_routes):
+    if view.pod_gateways or any(route.protocol == FELIX_PROTOCOL for route in view.pod_routes):
         return False
     if any(pool.tunnel == IPIP for pool in pools):
         return True

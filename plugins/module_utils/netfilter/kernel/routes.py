@@ -23,6 +23,8 @@ RULE_ACTIONS = {1: "lookup", 2: "goto", 3: "nop", 6: "blackhole", 7: "unreachabl
 PORT_STATES = ("disabled", "listening", "learning", "forwarding", "blocking")
 #: Kinds of links whose parent is the other end of a pair, not a link below them.
 PAIRS = ("veth", "netkit")
+#: The values of ``Route.protocol`` for the routes of Calico.
+BIRD_PROTOCOL, FELIX_PROTOCOL = 12, 80
 #: Kinds of links that CNIs use to reach the pods of other nodes.
 OVERLAYS = ("vxlan", "geneve", "ipip", "ip6tnl", "gre", "wireguard")
 LOCAL_TABLE, MAIN_TABLE = 255, 254

@@ -1,0 +1,182 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The step of ``egress_nat`` and ``floating_ip`` that finds what is inside the cluster, and checks that it is enough.
+
+The option ``run_addresses`` has what only the controller knows:
+
+==============  =====================================================================================================
+``hosts``       the result of :func:`shown_by_host` for the hosts of the play that this run has read, by their names
+``unread``      the other hosts of the play, such as those beyond ``--limit``, with their addresses in the inventory
+``inventory``   the names of all further hosts. One that an earlier play had stays a node until it leaves the inventory
+``pods``        the addresses of some exported pods
+==============  =====================================================================================================
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple, TypeVar
+
+from ..cluster.inside import ClusterAddresses, FoundInside, unknown_pods_error
+from ..cluster.kinds import kinds_read, missing_kinds
+from ..netfilter.nftables.own_table import inner_addresses
+from ..netfilter.rules.addresses import family_of
+from ..node_state.parts.host import PROGRAMS
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection, EarlierRuns
+from ..reconcile.owner import is_followed_node
+from ..state_dir import StateDir
+from .networks import NodeNetworks, PodEvidence, covers, host_addresses, local_pods
+
+_NODE, _POOL = "Node", "IPPool"
+#: The options of either module.
+_Options = TypeVar("_Options", bound=Any)
+
+
+class SourceEntry(NamedTuple):
+    """An entry that chooses the source of connections."""
+
+    #: For messages.
+    place: str
+    families: Sequence[str]
+    #: The key ``to``; None for all that is outside the cluster.
+    destinations: Sequence[str] | None = None
+    #: False if it needs no network of pods while the run knows no pod.
+    needs_network: bool = True
+    #: The addresses that it names as those of pods.
+    pods: Sequence[str] = ()
+
+
+def shown_by_host(node: NodeState) -> ClusterAddresses:
+    """Return what a node tells the other hosts of its play. Raises ``NetfilterError``."""
+    networks = [network for family in node.families()
+                for of_source in NodeNetworks(node, family, PodEvidence()).by_source({}).values()
+                for network in of_source]
+    return ClusterAddresses(sorted(networks), host_addresses(node))
+
+
+def with_inside(module: str, detection: Detection[_Options], context: RunContext, earlier: EarlierRuns,
+                entries: Sequence[SourceEntry]) -> Detection[_Options]:
+    """Return a detection whose options have the field ``inside``. Raises ``ValueError`` and ``NetfilterError``."""
+    managed = detection.params.families or context.node.families()
+    entries = [entry._replace(families=families) for entry in entries
+               if (families := [family for family in entry.families if family in managed])]
+    if not entries:
+        return detection
+    search = _Search(module, detection, context, FoundInside.from_kept(earlier.params), entries)
+    found = search.for_audit() if context.only_compares else search.found
+    inside = ClusterAddresses.of(detection.objects or (), detection.params.pod_networks, found)
+    problem = next(filter(None, (_problem(entry, inside, search.pods) for entry in entries)), "")
+    detection = replace(detection, params=replace(detection.params, inside=found))
+    if context.only_compares:
+        return replace(detection, warnings=[*detection.warnings, *filter(None, [problem])])
+    if problem:
+        raise ValueError(problem)
+    return replace(detection, warnings=[*detection.warnings, *search.warnings(entries)])
+
+
+def _problem(entry: SourceEntry, inside: ClusterAddresses, pods: Sequence[Sequence[str]]) -> str:
+    """Return why an entry may translate connections to pods. A pod can have further addresses in other networks."""
+    # An entry without an address has both families, also in a cluster that has only one.
+    known = [family for family in entry.families if inside.in_family(family).pods]
+    for family in known or entry.families:
+        for pod in (*([address] for address in entry.pods), *pods):
+            addresses = [address for address in pod if family_of(address) == family]
+            if addresses and not any(map(inside.has_pod, addresses)):
+                return str(unknown_pods_error(entry.place, family, addresses[0]))
+    return str(unknown_pods_error(entry.place, entry.families[0])) if entry.needs_network and not known else ""
+
+
+class _Search:
+    """The search of one run."""
+
+    def __init__(self, module: str, detection: Detection[Any], context: RunContext, kept: FoundInside | None,
+                 entries: Sequence[SourceEntry]) -> None:
+        self._module, self._options, self._node, self._kept = module, detection.params, context.node, kept
+        self._objects, self._of_run = detection.objects or (), self._options.run_addresses or {}
+        self._families = sorted({family for entry in entries for family in entry.families})
+        self._given = ClusterAddresses.of((), self._options.pod_networks).pods
+        #: The addresses of each pod that the run knows.
+        self.pods = [*local_pods(self._node), *([address] for address in self._of_run.get("pods", ()))]
+        kinds = sorted(kinds_read(self._objects) & {_POOL})
+        has_nodes = not missing_kinds(self._objects, [_NODE])
+        hosts = {} if has_nodes else self._hosts()
+        nodes = ClusterAddresses.of(self._objects).joined(hosts.values()).nodes
+        evidence = PodEvidence(self._objects, self._given, nodes, self._of_run.get("pods", ()))
+        self._by_family = {family: NodeNetworks(self._node, family, evidence) for family in self._families}
+        networks = self._networks()
+        own = ClusterAddresses.of(self._objects, self._given, FoundInside(networks)).pods
+        hosts = {name: host._replace(pods=[network for network in host.pods if not covers(own, network)])
+                 for name, host in hosts.items()}
+        self.found = FoundInside(networks, hosts, [*kinds, _NODE] if has_nodes else kinds)
+
+    def _networks(self) -> dict[str, list[str]]:
+        networks: dict[str, list[str]] = {}
+        for of_family in self._by_family.values():
+            for source, texts in of_family.by_source(self._kept.networks if self._kept else {}).items():
+                if texts:
+                    networks.setdefault(source, []).extend(texts)
+        return networks
+
+    def _hosts(self) -> dict[str, ClusterAddresses]:
+        """Return the hosts of the play. One that this run has not read stays as it was."""
+        kept = self._kept.hosts if self._kept else {}
+        if "unread" not in self._of_run:
+            return dict(kept)
+        unread: Mapping[str, Sequence[str]] = self._of_run["unread"]
+        hosts = {name: ClusterAddresses((), addresses) for name, addresses in unread.items() if addresses}
+        hosts.update({name: kept[name] for name in kept.keys() & {*unread, *self._of_run["inventory"]}})
+        for name, (networks, addresses) in self._of_run["hosts"].items():
+            hosts[name] = ClusterAddresses(networks or kept.get(name, ClusterAddresses()).pods, addresses)
+        if unread and not (self._kept or self._options.remember):
+            # Only the rules remember what earlier runs have read.
+            hosts[""] = self._written()
+        return hosts
+
+    def _written(self) -> ClusterAddresses:
+        return ClusterAddresses().joined(ClusterAddresses(*inner_addresses(self._node.own_table(family), self._module))
+                                         for family in self._families)
+
+    def for_audit(self) -> FoundInside:
+        """Return the answer with which an audit compares the rules. It often has other input than the write.
+
+        The rules must have what the write could know, and each further network that has a pod. They may also have what
+        only one of the two knows.
+        """
+        kept, found = self._kept, self.found
+        unread = set(found.kinds).difference(kept.kinds if kept else [_NODE])
+        of_write = [item for item in self._objects if item.get("kind") not in unread]
+        required = ClusterAddresses.of(of_write, self._given,
+                                       found._replace(hosts=kept.hosts) if kept and _NODE in unread else found)
+        current, written = ClusterAddresses.of(self._objects, self._given, found), self._written()
+        strays = [address for pod in self.pods if not any(map(required.has_pod, pod)) for address in pod]
+        with_strays = [network for network in current.pods if any(covers([network], address) for address in strays)]
+        if self._knows_input_of_write():
+            allowed = current.joined([ClusterAddresses.of((), (), kept)])
+            written = ClusterAddresses([network for network in written.pods if covers(allowed.pods, network)],
+                                       sorted(set(written.nodes).intersection(allowed.nodes)))
+        return found._replace(audited=required.joined([written, ClusterAddresses(with_strays)]))
+
+    def _knows_input_of_write(self) -> bool:
+        if self._kept:
+            return set(self._kept.kinds) <= set(self.found.kinds)
+        # Saved files do not show whose rules they have.
+        return _NODE in self.found.kinds and self._node.has(PROGRAMS)
+
+    def warnings(self, entries: Iterable[SourceEntry]) -> list[str]:
+        """Return a warning if the pods of a new node would count as outside."""
+        if _NODE in self.found.kinds and is_followed_node(StateDir(self._options.state_dir)):
+            return []
+        own = ClusterAddresses.of(self._objects, self._given, self.found._replace(hosts={}))
+        for entry in entries:
+            for family in entry.families:
+                networks = own.in_family(family).pods
+                reaches_pods = entry.destinations is None or any(covers(entry.destinations, text) for text in networks)
+                if networks and reaches_pods and not self._by_family[family].of_whole_cluster(networks):
+                    return [f"{entry.place}: only the {family} networks of single nodes are known. Connections to the "
+                            "pods of any other node, such as a new one, get this source until the next run. Set "
+                            "pod_networks to the network of all pods"]
+        return []

@@ -1,0 +1,182 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides which of the networks that a node shows are those of pods.
+
+===========================================  ==========================================================================
+source                                       a network counts
+===========================================  ==========================================================================
+Calico's pools                               if it has pods. Unless its IPPool is disabled, also with ``natOutgoing``,
+                                             or if it has counted before
+kube-proxy's cluster CIDR                    unless a node has its address in it
+the rules of a known CNI                     always
+any other exemption from masquerading        if it is the smallest around pods for which no network of the whole
+                                             cluster is known, has no node, and is not a whole private range
+===========================================  ==========================================================================
+
+A source that shows nothing is unknown: the node has just started, somebody has flushed it, or its last pod has taken
+the rules along. It keeps the networks of the last run, until the node has pods and none of them is in these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import filterfalse
+from typing import Any, NamedTuple
+
+from ..cluster.inside import ClusterAddresses, closed_pools, networks_among, pod_cidrs
+from ..cluster.node_addresses import fixed_addresses
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.routes import BIRD_PROTOCOL, FELIX_PROTOCOL, Route
+from ..netfilter.rules.addresses import family_of
+from ..node_state.parts.network import NETWORK
+from ..node_state.state import NodeState
+from ..pods.local import LOCAL_PODS
+from ..trace.model.ranges import intersect, subtract, union
+from ..trace.model.values import network_ranges
+from .programs import ShownNetworks, read_shown
+
+#: The sources, as the last-applied configuration names them.
+POOLS, PROXY, CNI, CNI_OF_NODES, EXEMPTION = "pools", "kube-proxy", "cni", "cni of nodes", "exemption"
+#: ip-masq-agent exempts these by default, and many operators do.
+_PRIVATE_RANGES = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fd00::/8")
+#: The links on which a CNI gives the node an address among its pods.
+_POD_LINKS = ("cni", "cbr0", "kube-bridge", "cilium_", "flannel", "weave", "antrea-gw", "ovn", "tunl0", "vxlan.calico",
+              "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali", "cali", "veth")
+#: Their addresses are the same on each node.
+_LOCAL_LINKS = ("docker", "br-", "virbr", "podman", "nodelocaldns")
+_BLOCK_SIZES = ("/26", "/122")
+
+
+def covers(networks: Iterable[str], inner: str) -> bool:
+    """Return whether some networks have all of an address or a network."""
+    is_ipv6 = ":" in inner
+    return not subtract(network_ranges(inner), union(network_ranges(text) for text in networks
+                                                     if (":" in text) == is_ipv6))
+
+
+def local_pods(node: NodeState) -> list[Sequence[str]]:
+    """Return the addresses of each pod of a node. Other namespaces can be routers or containers."""
+    with suppress(NetfilterError):
+        return [pod.addresses for pod in node.read(LOCAL_PODS) if pod.uid]
+    return []
+
+
+def host_addresses(node: NodeState) -> list[str]:
+    """Return the addresses at which other machines reach a node."""
+    links = node.read(NETWORK).links
+    uplinks = {name for routes in node.read(NETWORK).routes.values() for route in routes
+               if route.network.endswith("/0") for name in route.interfaces}
+    return fixed_addresses({name: link for name, link in links.items()
+                            if name in uplinks or not name.startswith((*_POD_LINKS, *_LOCAL_LINKS))})
+
+
+class PodEvidence(NamedTuple):
+    """What a run knows besides the rules of the node."""
+
+    objects: Sequence[Any] = ()
+    #: The option ``pod_networks``.
+    given: Sequence[str] = ()
+    #: The addresses of the other nodes, and of some exported pods.
+    nodes: Sequence[str] = ()
+    pods: Sequence[str] = ()
+
+
+class NodeNetworks:
+    """The networks of pods on one node, in one family. Raises ``NetfilterError``."""
+
+    def __init__(self, node: NodeState, family: str, evidence: PodEvidence) -> None:
+        self._node, self._family, self._evidence = node, family, evidence
+        network = node.read(NETWORK)
+        self._routes = [route for route in network.routes.get(family, ()) if not route.network.endswith("/0")]
+        self._own_pods = self._in_family(address for pod in local_pods(node) for address in pod)
+        self._pods = [*self._own_pods, *self._in_family(evidence.pods)]
+        self._nodes = self._in_family([*evidence.nodes, *host_addresses(node)])
+        self._gateways = self._in_family(fixed_addresses({name: link for name, link in network.links.items()
+                                                          if name.startswith(_POD_LINKS)}))
+        self._pod_cidrs = self._in_family(pod_cidrs(evidence.objects))
+        #: :meth:`by_source` adds those that the CNI shows.
+        self._of_single_nodes = self._pod_cidrs
+
+    def by_source(self, kept: Mapping[str, Sequence[str]]) -> dict[str, list[str]]:
+        """Return the networks that add something to the input. ``kept``: the result of the last run."""
+        shown = read_shown(self._node, self._family)
+        kept = {source: self._in_family(networks) for source, networks in kept.items()}
+        closed = self._in_family(closed_pools(self._evidence.objects))
+        current = {POOLS: self._pools(shown, closed, kept.get(POOLS, ())),
+                   PROXY: list(filterfalse(self._has_node, shown.of_proxy)), CNI: list(shown.of_cni),
+                   CNI_OF_NODES: list(shown.of_nodes)}
+        for source in (PROXY, CNI, CNI_OF_NODES):
+            current[source] += self._unless_shown(current[source], kept.get(source, ()))
+        self._of_single_nodes = [*self._pod_cidrs, *current[CNI_OF_NODES]]
+        known = [*self._evidence.given, *self._pod_cidrs]
+        found = {source: _add_new(known, networks) for source, networks in current.items()}
+        known += ClusterAddresses.of(self._evidence.objects).in_family(self._family).pods
+        exempted = [*self._around_pods(shown.exemptions, known, kept.get(EXEMPTION, ())),
+                    *self._unless_shown(shown.exemptions, kept.get(EXEMPTION, ()))]
+        return {**found, EXEMPTION: _add_new(known, exempted)}
+
+    def of_whole_cluster(self, networks: Iterable[str]) -> list[str]:
+        """Return the networks that do not belong to a single node, as far as this one can tell."""
+        routed = {route.network for route in self._routes}
+        return [network for network in self._in_family(networks) if network in self._evidence.given or not (
+            network in self._of_single_nodes or (network in routed and _has_any(network, self._gateways)))]
+
+    def _pools(self, shown: ShownNetworks, closed: Sequence[str], kept: Sequence[str]) -> list[str]:
+        listed = {*shown.pools, *shown.masqueraded_pools}
+        trusted = [*shown.masqueraded_pools, *listed.intersection(kept), *self._unless_shown(list(listed), kept)]
+        return sorted({*(pool for pool in trusted if pool not in closed), *filter(self._has_pods, {*listed, *closed})})
+
+    def _has_pods(self, pool: str) -> bool:
+        """Calico routes each pod of the node, and each block of another node."""
+        return _has_any(pool, self._pods) or any(
+            route.network != pool and self._leads_to_pods(route) and covers([pool], route.network)
+            for route in self._routes)
+
+    def _leads_to_pods(self, route: Route) -> bool:
+        if route.protocol == FELIX_PROTOCOL and route.type != "throw":
+            return True
+        if route.gateway in self._nodes or any(name.startswith(("cali", "tunl0")) for name in route.interfaces):
+            return True
+        return route.protocol == BIRD_PROTOCOL and route.network.endswith(_BLOCK_SIZES)
+
+    def _unless_shown(self, shown: Sequence[str], kept: Sequence[str]) -> list[str]:
+        """Return what a source keeps of the last run."""
+        has_moved = self._own_pods and not any(_has_any(network, self._own_pods) for network in kept)
+        return [] if shown or has_moved else list(kept)
+
+    def _around_pods(self, exemptions: Sequence[str], known: Sequence[str], kept: Sequence[str]) -> Iterator[str]:
+        whole = self.of_whole_cluster(known)
+        possible = [network for network in exemptions if not self._has_node(network)
+                    and not any(covers([network], private) for private in _PRIVATE_RANGES)]
+        yield from set(possible).intersection(kept)
+        for anchor in {*self._pods, *self._gateways, *self._in_family(known)}:
+            around = [network for network in possible if network not in known and covers([network], anchor)]
+            if around and not covers(whole, anchor):
+                yield max(around, key=_prefix_length)
+
+    def _has_node(self, network: str) -> bool:
+        return _has_any(network, self._nodes)
+
+    def _in_family(self, texts: Iterable[str]) -> list[str]:
+        return [text for text in texts if family_of(text.partition("/")[0]) == self._family]
+
+
+def _add_new(known: list[str], networks: Iterable[str]) -> list[str]:
+    """Add the networks that ``known`` does not cover, and return them. The others would only change what is stored."""
+    added = []
+    for network in sorted(set(networks_among(networks)), key=lambda text: (_prefix_length(text), text)):
+        if not covers(known, network):
+            known.append(network)
+            added.append(network)
+    return added
+
+
+def _has_any(network: str, addresses: Iterable[str]) -> bool:
+    ranges = network_ranges(network)
+    return any(intersect(ranges, network_ranges(address)) for address in addresses)
+
+
+def _prefix_length(network: str) -> int:
+    return int(network.partition("/")[2])
