@@ -47,7 +47,8 @@ options:
         required: true
       to:
         description:
-          - Networks or addresses. By default, all except the addresses of pods and Nodes.
+          - Networks or addresses. By default, all except the addresses of pods and nodes. Multicast and broadcast are
+            never translated.
         type: list
         elements: str
       address:
@@ -59,8 +60,8 @@ options:
         required: true
   pod_networks:
     description:
-      - Networks of pods besides the C(podCIDRs) of the Nodes and the IPPools in O(cluster). Connections to them are
-        never translated.
+      - Networks of pods besides those that O(cluster) and the rules of Felix, kube-proxy and the CNI show. Connections
+        to them are never translated. The module asks for this option if a pod is in no known network.
     type: list
     elements: str
   node_name:

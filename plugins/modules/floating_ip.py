@@ -61,8 +61,8 @@ options:
         version_added: 0.14.0
       outgoing:
         description:
-          - Servers outside the cluster see this address as the source of the pod's connections. This needs the Nodes in
-            O(cluster), or further networks of pods.
+          - Servers outside the cluster see this address as the source of the pod's connections. This needs a known
+            network of pods.
         type: bool
         version_added: 0.14.0
       ports:
@@ -75,8 +75,8 @@ options:
         version_added: 0.14.0
   pod_networks:
     description:
-      - For O(mappings[].outgoing), the networks of pods besides the C(podCIDRs) of the Nodes and the IPPools in
-        O(cluster). Connections to them are never translated.
+      - For O(mappings[].outgoing), the networks of pods besides those that O(cluster) and the rules of Felix,
+        kube-proxy and the CNI show. Connections to them are never translated.
     type: list
     elements: str
     version_added: 0.14.0

@@ -29,7 +29,8 @@ _SINGLE_RUN: Params = {"remember": False, "guard": None, "expect_plan": None, "d
                        "remote_src": True, "cluster_sha256": None, "saves": None, "refuse": [], "review": False,
                        "kube_proxy_mode": None, "node_candidates": None, "blanks": None, "cluster_read_at": None,
                        "expect_followed": None, "keep_reachable": None, "cluster_versions": None, "pod_addresses": None,
-                       "leave_to_owner": None, "default_refusal": None, "pod_pools": None, "other_nodes": None}
+                       "leave_to_owner": None, "default_refusal": None, "pod_pools": None, "other_nodes": None,
+                       "run_addresses": None}
 #: These modules need ``allow_empty`` only for the run that removes their rules, so it is not stored either.
 _ALLOW_EMPTY_ONCE = ("floating_ip", "service_loop_block")
 _GZIP_MAGIC = b"\x1f\x8b"

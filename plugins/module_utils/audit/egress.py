@@ -91,7 +91,7 @@ class _Sources:
     def __init__(self, options: EgressOptions, objects: Sequence[Any], context: RunContext,
                  rules: Sequence[EgressRule]) -> None:
         node = self._node = context.node
-        self._rules, self._inside = rules, ClusterAddresses.of(objects, options.pod_networks)
+        self._rules, self._inside = rules, ClusterAddresses.of(objects, options.pod_networks, options.inside)
         #: The addresses whose rule, or its absence, is accepted without evidence.
         self.uncompared: set[str] = set()
         #: Those that the rules of each selector must have.

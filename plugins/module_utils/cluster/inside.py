@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 
 from ..messages import short_repr
 from ..netfilter.rules.addresses import family_of, parse_address, parse_network
+from ..reconcile.context import RunContext
 from .lenient import list_or_empty, mappings_among, value_at
 
 #: The key in ``Configuration.kept``.
@@ -100,6 +101,19 @@ def unknown_pods_error(place: str, family: str, address: str = "") -> ValueError
     lack = f"no known network of pods has {address}" if address else f"no {family} network of pods is known"
     return ValueError(f"{place}: {lack}, so connections to other pods would get this source, too. Give a cluster with "
                       "the Nodes and their podCIDRs, or with Calico's IPPools, or set pod_networks")
+
+
+def check_sources(place: str, sources: Sequence[str], inside: ClusterAddresses, context: RunContext) -> None:
+    """Raise ``ValueError`` if the pods of an entry lie outside all known networks. The node agent only warns."""
+    outside = [address for address in sources if not inside.has_pod(address)]
+    if not outside or context.only_compares:
+        return
+    error = unknown_pods_error(place, "", outside[0])
+    if warn := context.warn_instead_of_refusing():
+        warn(str(error))
+    # A pod can have further addresses in other networks.
+    elif len(outside) == len(sources):
+        raise error
 
 
 def pod_cidrs(objects: Sequence[Any]) -> list[str]:

@@ -20,7 +20,7 @@ INTERNAL = "internal"
 #: The fields of the option tables describe them.
 INTERNAL_OPTIONS = frozenset({"blanks", "cluster_read_at", "cluster_sha256", "cluster_versions", "default_refusal",
                               "expect_followed", "keep_reachable", "leave_to_owner", "named_pods", "node_candidates",
-                              "other_nodes", "pod_addresses", "pod_pools", "review"})
+                              "other_nodes", "pod_addresses", "pod_pools", "review", "run_addresses"})
 
 
 def public_arguments(arguments: Mapping[str, Any]) -> dict[str, Any]:

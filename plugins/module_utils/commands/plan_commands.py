@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The entry point of the commands ``outlook``, ``preview`` and ``offer``, which only read a node."""
+"""The entry point of the commands ``outlook``, ``preview``, ``offer`` and ``inside``, which only read a node."""
 
 from __future__ import annotations
 
@@ -10,6 +10,8 @@ import json
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..inside.detect import shown_by_host
+from ..node_state.from_kernel import KernelState
 from . import preview
 from .module_exit import exit_with
 from .node_offer import node_offer
@@ -18,12 +20,13 @@ from .run_module import validated_run
 
 
 def main() -> None:
-    """Run a preview if there is a ``request``, make the offer for options ``offer``, or the outlook of ``runs``."""
+    """Run the command whose argument is set: ``request`` for a preview, ``offer``, ``inside``, or else ``runs``."""
     module = AnsibleModule({"runs": {"type": "list", "elements": "dict"},
                             "compares_all": {"type": "bool", "default": False},
                             "edits": {"type": "dict"},
                             "effects": {"type": "dict"},
                             "expectations": {"type": "raw"},
+                            "inside": {"type": "bool"},
                             "offer": {"type": "dict"},
                             "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
@@ -33,6 +36,8 @@ def main() -> None:
         exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(params["request"]))))
     if params["offer"]:
         exit_with(module, lambda: node_offer(params["offer"]))
+    if params["inside"]:
+        exit_with(module, lambda: {"changed": False, "inside": list(shown_by_host(KernelState(read_only=True)))})
     runs = [validated_run(run["module"], run["options"]) for run in params["runs"]]
     exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"], params["edits"],
                                       params["effects"]))

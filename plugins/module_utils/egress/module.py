@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from ..cluster.input import cluster_objects, node_name_of
-from ..cluster.inside import ClusterAddresses, unknown_pods_error
+from ..cluster.inside import ClusterAddresses, check_sources
 from ..cluster.own_node import find_own_node
 from ..felix.address_names import address_names
 from ..netfilter.kernel.conntrack import FlowSelector
@@ -25,10 +25,12 @@ from ..pods.local import LOCAL_PODS
 from ..pods.lookup import PodLookup, describe_gone, unknown_pods
 from ..pods.selection import SelectedPod, pod_selectors, selected_pods
 from ..reconcile.context import RunContext
-from ..reconcile.dataplane import Dataplane
+from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane
 from ..reconcile.traffic import LISTED_EGRESS
+from ..trace.model.ranges import intersect
+from ..trace.model.values import network_ranges
 from .entries import EgressEntry, addresses_by_name, read_entries
 from .options import EgressOptions
 
@@ -51,7 +53,7 @@ class _NodeEntries:
         self._context, self._node = context, context.node
         self._entries = read_entries(options.entries or (), self.warnings)
         objects = cluster_objects(options, objects, self.warnings) or ()
-        self._inside = ClusterAddresses.of(objects, options.pod_networks)
+        self._inside = ClusterAddresses.of(objects, options.pod_networks, options.inside)
         self._sources = self._look_up(options, exported_pods(options, objects), pods)
         pods.note_own_addresses([entry.address for entry in self._entries if entry.address != KEEP])
         self._rules: dict[str, list[EgressRule]] = {}
@@ -92,8 +94,8 @@ class _NodeEntries:
                 return
             self._refuse(MissingAddressError(entry))
             address = ""
-        if entry.destinations is None:
-            self._check_networks(entry, family, sources)
+        if entry.network is None and entry.address != KEEP:
+            check_sources(entry.place, sources, self._inside, self._context)
         yield EgressRule(entry.source, sources, entry.destinations_in(family), address)
 
     def _has(self, address: str) -> bool:
@@ -111,14 +113,6 @@ class _NodeEntries:
         if self._context.warn_instead_of_refusing() is None:
             raise problem
         self.warnings.append(str(problem))
-
-    def _check_networks(self, entry: EgressEntry, family: str, sources: Sequence[str]) -> None:
-        inside = self._inside.in_family(family)
-        if not inside.pods:
-            raise unknown_pods_error(entry.place, family)
-        # One pod shows whether the networks are those that the CNI uses.
-        if entry.network is None and not inside.has_pod(sources[0]):
-            self._refuse(unknown_pods_error(entry.place, family, sources[0]))
 
 
 def exported_pods(options: EgressOptions, objects: Sequence[Any]) -> dict[str, list[SelectedPod]]:
@@ -158,16 +152,34 @@ def _build(options: EgressOptions, objects: Sequence[Any] | None, context: RunCo
     return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, stale_flows, address_names=address_names)
 
 
-def _detect(options: EgressOptions, context: RunContext, _earlier: EarlierRuns,
+def _detect(options: EgressOptions, context: RunContext, earlier: EarlierRuns,
             objects: Sequence[Any] | None = None) -> Detection[EgressOptions]:
-    """Find the name of the node."""
+    """Find the name of the node, and what is inside the cluster."""
     if not options.has_desired_state:
         return Detection(options)
     warnings: list[str] = []
     name, is_node, objects = find_own_node(node_name_of(options.node_name or context.node.hostname()), options,
                                            cluster_objects(options, objects, warnings), warnings, context.node)
-    return Detection(options.with_detected({"node_name": name}), {}, warnings, objects=objects, is_node=is_node)
+    detection = Detection(options.with_detected({"node_name": name}), {}, warnings, objects=objects, is_node=is_node)
+    # The node agent reads no rules of other programs, and loads none of that code.
+    from ..inside.detect import SourceEntry, with_inside
+
+    return with_inside(EGRESS_MODULE, detection, context, earlier, [
+        SourceEntry(entry.place, entry.families, entry.destinations and [to.text for to in entry.destinations],
+                    _may_reach_pods(entry)) for entry in read_entries(options.entries or (), [])])
+
+
+def _may_reach_pods(entry: EgressEntry) -> bool:
+    """Return False if an entry only has connections from one given network to others."""
+    if entry.network is None or entry.destinations is None:
+        return True
+    sources = network_ranges(entry.network.text)
+    return any(intersect(sources, network_ranges(destination.text)) for destination in entry.destinations)
+
+
+def _kept(options: EgressOptions, _plan: DataplanePlan) -> dict[str, Any]:
+    return options.inside.to_kept() if options.inside else {}
 
 
 EGRESS_NAT = ModuleDefinition(EGRESS_MODULE, EgressOptions, (), _build, lambda family: DesiredState(family, {}),
-                              _detect)
+                              _detect, kept=_kept)

@@ -6,9 +6,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
+from ..cluster.inside import FoundInside
 from ..option_table import option
 from ..reconcile.states import ModuleOptions
 
@@ -23,5 +24,13 @@ class EgressOptions(ModuleOptions):
         "from": {"type": "str", "required": True}, "to": {"type": "list", "elements": "str"},
         "address": {"type": "str", "required": True}})
     pod_networks: Sequence[str] | None = option("list", elements="str")
+    #: What only the controller knows about the cluster; see ``inside/detect.py``.
+    run_addresses: Mapping[str, Any] | None = option("dict")
+    #: None if no entry needs it.
+    inside: FoundInside | None = None
     #: What the controller has looked up: the result of ``selected_pods``.
     named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
+
+    def with_kept(self, kept: Mapping[str, Any]) -> EgressOptions:
+        """Return a copy with what the last run has found to be inside the cluster."""
+        return replace(self, inside=FoundInside.from_kept(kept))

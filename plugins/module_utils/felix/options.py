@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypedDict, TypeVar
 
+from ..cluster.inside import FoundInside
 from ..messages import short_repr
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.rules.addresses import parse_address
@@ -240,6 +241,10 @@ class FloatingIPOptions(NatOptions):
         "announce": {"type": "bool"}, "outgoing": {"type": "bool"}, "ports": {"type": "list", "elements": "raw"}},
         required_one_of=[["internal", "endpoint"]])
     pod_networks: Sequence[str] | None = option("list", elements="str")
+    #: What only the controller knows about the cluster; see ``inside/detect.py``.
+    run_addresses: Mapping[str, Any] | None = option("dict")
+    #: None if no entry needs it.
+    inside: FoundInside | None = None
     #: The floating IPs with ``internal`` and ``announce`` whose pods are on other nodes.
     with_distant_pods: Sequence[str] = ()
     #: What the controller has looked up; see ``pods/cluster_pods.py``.
@@ -266,8 +271,8 @@ class FloatingIPOptions(NatOptions):
         return {**super().to_params(), "mappings": mappings}
 
     def with_kept(self, kept: Mapping[str, Any]) -> FloatingIPOptions:
-        """Return a copy that knows which pods the last run has found on other nodes."""
-        return replace(self, with_distant_pods=kept.get(KEPT_DISTANT_PODS, ()))
+        """Return a copy that knows which pods the last run has found on other nodes, and what is inside the cluster."""
+        return replace(self, with_distant_pods=kept.get(KEPT_DISTANT_PODS, ()), inside=FoundInside.from_kept(kept))
 
     def metadata_target(self) -> str:
         """Return the metadata server as ``ADDRESS:PORT``, empty if there is none."""

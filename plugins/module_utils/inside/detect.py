@@ -46,8 +46,6 @@ class SourceEntry(NamedTuple):
     destinations: Sequence[str] | None = None
     #: False if it needs no network of pods while the run knows no pod.
     needs_network: bool = True
-    #: The addresses that it names as those of pods.
-    pods: Sequence[str] = ()
 
 
 def shown_by_host(node: NodeState) -> ClusterAddresses:
@@ -83,7 +81,7 @@ def _problem(entry: SourceEntry, inside: ClusterAddresses, pods: Sequence[Sequen
     # An entry without an address has both families, also in a cluster that has only one.
     known = [family for family in entry.families if inside.in_family(family).pods]
     for family in known or entry.families:
-        for pod in (*([address] for address in entry.pods), *pods):
+        for pod in pods:
             addresses = [address for address in pod if family_of(address) == family]
             if addresses and not any(map(inside.has_pod, addresses)):
                 return str(unknown_pods_error(entry.place, family, addresses[0]))

@@ -59,7 +59,7 @@ def covers(networks: Iterable[str], inner: str) -> bool:
 def local_pods(node: NodeState) -> list[Sequence[str]]:
     """Return the addresses of each pod of a node. Other namespaces can be routers or containers."""
     with suppress(NetfilterError):
-        return [pod.addresses for pod in node.read(LOCAL_PODS) if pod.uid]
+        return [pod.addresses for pod in node.read(LOCAL_PODS) if pod.uid or pod.name]
     return []
 
 

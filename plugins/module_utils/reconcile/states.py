@@ -111,8 +111,8 @@ class ModuleOptions(RunOptions):
     def from_params(cls: type[_Options], params: Mapping[str, Any], check_mode: bool = False) -> _Options:
         """Convert validated parameters. Those of audits, previews and stored files lack some of the controller."""
         return super().from_params({"cluster_versions": None, "named_pods": None, "pod_addresses": None,
-                                    "leave_to_owner": None, "default_refusal": None, "pod_networks": None, **params},
-                                   check_mode)
+                                    "leave_to_owner": None, "default_refusal": None, "pod_networks": None,
+                                    "run_addresses": None, **params}, check_mode)
 
     @classmethod
     def inline_inputs(cls) -> list[str]:

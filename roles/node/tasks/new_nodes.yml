@@ -1,12 +1,13 @@
 ---
 # A new node takes the options of kube-proxy from the others, so its look ends here.
-- name: Find nodes that know the options of kube-proxy
+# So does that of a node which needs the addresses of the others, because the input has no Nodes.
+- name: Find the other nodes to ask
   metal.nodenet._change_step:
     step: choose_offers
   register: fleet_offers
   run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
 
-- name: Read the options of kube-proxy on other nodes
+- name: Ask the other nodes
   metal.nodenet._change_step:
     step: read_offer
     arguments:
@@ -20,7 +21,7 @@
   ignore_errors: true  # noqa: ignore-errors
   ignore_unreachable: true
 
-- name: Look at the new node
+- name: Look at the node with the answers of the others
   metal.nodenet._change_step:
     step: finish_look
   when: fleet_look.waits

@@ -49,7 +49,8 @@ def chain(name, *rules):
 
 
 def nft_set(name, *elements):
-    return f"\tset {name} {{\n\t\ttype ipv4_addr\n\t\tflags interval\n\t\telements = {{ {', '.join(elements)} }}\n\t}}\n"
+    listed = ", ".join(elements)
+    return f"\tset {name} {{\n\t\ttype ipv4_addr\n\t\tflags interval\n\t\telements = {{ {listed} }}\n\t}}\n"
 
 
 def pool(cidr, **spec):
@@ -75,7 +76,8 @@ def masq_agent(*networks):
     (ShownNode([f"FLANNEL-POSTRTG -s {OWN} -d {ALL} -j RETURN",
                 f"FLANNEL-POSTRTG -s {ALL} ! -d 224.0.0.0/4 -j MASQUERADE --random-fully"]), ALL),
     (ShownNode([f'POSTROUTING -s {ALL} ! -d 224.0.0.0/4 -m comment --comment "flanneld masq" -j MASQUERADE']), ALL),
-    (ShownNode(tables={"ip flannel-ipv4": chain("postrtg", f"ip saddr {ALL} ip daddr != 224.0.0.0/4 masquerade")}), ALL),
+    (ShownNode(tables={"ip flannel-ipv4": chain(
+        "postrtg", f"ip saddr {ALL} ip daddr != 224.0.0.0/4 masquerade")}), ALL),
     (ShownNode([f"{BRIDGE_CHAIN} -d {OWN} -j ACCEPT", f"{BRIDGE_CHAIN} ! -d 224.0.0.0/4 -j MASQUERADE"]), OWN),
     (ShownNode(tables={"inet cni_plugins_masquerade": chain(
         "masq_checks", f"ip saddr {POD} ip daddr != {OWN} masquerade")}), OWN),

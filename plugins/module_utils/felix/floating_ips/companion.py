@@ -8,13 +8,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ...cluster.inside import ClusterAddresses, unknown_pods_error
+from ...cluster.inside import ClusterAddresses, check_sources
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.model import NftTable
 from ...netfilter.nftables.own_table import FIP_DNAT, FLOATING_IP_MODULE, rules_of
 from ...own_table.floating_ip import FloatingIP
 from ...own_table.floating_rules import render_part
+from ...reconcile.context import RunContext
 from ...reconcile.own_table.dataplane import OwnTableDataplane
 from ..address_names import address_names
 from ..options import FloatingIPOptions
@@ -22,7 +23,7 @@ from .chains import keeping_flows, stale_flows_between
 
 
 def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
-                 objects: Sequence[Any]) -> OwnTableDataplane:
+                 objects: Sequence[Any], context: RunContext) -> OwnTableDataplane:
     """Return the dataplane. ``floating_ips``: the enabled ones of this node. Raises ``ValueError``."""
     families = options.families or FAMILIES
     own = sorted({floating.external.text: floating for floating in floating_ips
@@ -30,8 +31,9 @@ def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
     if own and options.bpf:
         raise ValueError(f"mappings: {own[0].external.text} has announce, outgoing or ports, which need rules that "
                          "packets do not meet with dataplane: 'bpf'")
-    inside = ClusterAddresses.of(objects, options.pod_networks).joined(floating.keys.inside for floating in own)
-    _check_outgoing([floating for floating in own if floating.keys.outgoing], inside)
+    inside = ClusterAddresses.of(objects, options.pod_networks, options.inside)
+    inside = inside.joined(floating.keys.inside for floating in own)
+    _check_outgoing([floating for floating in own if floating.keys.outgoing], inside, context)
 
     def desired(family: str) -> NftTable | None:
         of_family = [floating for floating in own if floating.external.family == family]
@@ -47,12 +49,11 @@ def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
                              address_names=address_names)
 
 
-def _check_outgoing(floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> None:
+def _check_outgoing(floating_ips: Sequence[FloatingIP], inside: ClusterAddresses, context: RunContext) -> None:
     sources: dict[str, str] = {}
     for external, internal, *_rest in floating_ips:
         place = f"mappings: {external.text}: outgoing"
-        if not inside.has_pod(internal.text):
-            raise unknown_pods_error(place, internal.family, internal.text)
+        check_sources(place, [internal.text], inside, context)
         if sources.setdefault(internal.text, external.text) != external.text:
             raise ValueError(f"{place}: True, but the pod {internal.text} already leaves with "
                              f"{sources[internal.text]}. Set it on only one of them")

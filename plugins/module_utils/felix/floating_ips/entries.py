@@ -58,7 +58,7 @@ def _read_complete(options: FloatingIPOptions, objects: Sequence[Any], warnings:
     named = list(named_mappings(options.mappings or (), []))
     inside = ClusterAddresses()
     if any(floating.keys.outgoing for floating in floating_ips) or any(mapping.keys.outgoing for mapping in named):
-        inside = ClusterAddresses.of(objects, options.pod_networks)
+        inside = ClusterAddresses.of(objects, options.pod_networks, options.inside)
     entries, ignored = _named_entries(named, options, objects, inside), []
     for floating in floating_ips:
         if not (options.enabled or floating.openstack or options.removes_entries):
@@ -95,7 +95,7 @@ def _entry_of(floating: FloatingIP, inside: ClusterAddresses) -> dict[str, Any]:
 
 
 def _keys_of(keys: MappingKeys, inside: ClusterAddresses) -> dict[str, Any]:
-    return (keys._replace(inside=inside) if keys.outgoing and any(inside) else keys).to_entry()
+    return (keys._replace(inside=inside) if keys.outgoing and not any(keys.inside) else keys).to_entry()
 
 
 def _is_same(mapping: Mapping[str, Any], removed: Mapping[str, Any]) -> bool:
@@ -140,6 +140,7 @@ def _with_own_table(options: FloatingIPOptions, existing: Entries, context: RunC
 FLOATING_IP_ENTRIES: EntryKind[FloatingIPOptions] = EntryKind(
     _read, _parse, lambda options, family: desired_rules(read_mappings(options.mappings or ())[0], options, family)[0],
     absent_rules,
-    # ``enabled`` has selected the entries of the task. It must not disable those of others.
-    beside=lambda _options, _objects, _entries: {"enabled": True, "named_pods": None},
+    # ``enabled`` has selected the entries of the task. It must not disable those of others. Each entry has its own
+    # answer to what is inside the cluster, so that tasks with different input store the same.
+    beside=lambda _options, _objects, _entries: {"enabled": True, "named_pods": None, "inside": None},
     is_same=_is_same, follows_pod=follows_pod, complete=_with_own_table)

@@ -112,7 +112,7 @@ def _add_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOption
         pods.note_pod_addresses(list(given.values()))
         options = replace(options, with_distant_pods=[external for external, internal in given.items()
                                                       if pods.directory.name_at(internal) is None])
-    context.companion = companion_of(floating_ips, options, objects or ())
+    context.companion = companion_of(floating_ips, options, objects or (), context)
 
 
 def _of_mappings(options: FloatingIPOptions, objects: Sequence[Any] | None, pods: PodLookup,
@@ -176,7 +176,23 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
         context.node.facts[RELEASED] = sorted({*context.node.facts.get(RELEASED, ()), *released})
     if not task.has_desired_state or found.not_compared:
         return found
+    found = _with_inside(found, context, earlier)
     return replace(found, params=replace(found.params, with_distant_pods=with_distant_pods(found.params, context)))
+
+
+def _with_inside(detection: Detection[FloatingIPOptions], context: RunContext,
+                 earlier: EarlierRuns) -> Detection[FloatingIPOptions]:
+    """Find what is inside the cluster, if a mapping has ``outgoing``. Its pod need not be on this node yet."""
+    options = detection.params
+    if not (options.enabled and any(raw.get("outgoing") for raw in mappings_among(options.mappings))):
+        return detection
+    from ...inside.detect import SourceEntry, with_inside
+
+    mappings = options.mappings or ()
+    externals = [*(floating.external for floating in read_mappings(mappings)[0] if floating.keys.outgoing),
+                 *(mapping.external for mapping in named_mappings(mappings, []) if mapping.keys.outgoing)]
+    return with_inside(FLOATING_IP_MODULE, detection, context, earlier, [
+        SourceEntry(f"mappings: {external.text}: outgoing", [external.family]) for external in externals])
 
 
 def with_distant_pods(options: FloatingIPOptions, context: RunContext) -> list[str]:
@@ -190,7 +206,7 @@ def with_distant_pods(options: FloatingIPOptions, context: RunContext) -> list[s
 def _kept(options: FloatingIPOptions, plan: DataplanePlan) -> dict[str, Any]:
     """Keep where the pods were, because none has started yet when a node restores its rules at boot."""
     distant = {KEPT_DISTANT_PODS: list(options.with_distant_pods)} if options.with_distant_pods else {}
-    return {**_AS_FELIX.kept(options, plan), **distant}
+    return {**_AS_FELIX.kept(options, plan), **distant, **(options.inside.to_kept() if options.inside else {})}
 
 
 _AS_FELIX = calico_module(

@@ -21,7 +21,7 @@ from ...common.report.values import changed_fields, first_of
 _NOT_FIXED = ("cluster", "cluster_sha256", "remote_src", "services", "endpoint_slices", "guard", "expect_plan",
               "refuse", "review", "diff_limit", "lock_timeout", "takeover", "verify", "kube_proxy_mode", "blanks",
               "cluster_read_at", "expect_followed", "keep_reachable", "cluster_versions", "named_pods",
-              "pod_addresses", "leave_to_owner", "pod_pools", "other_nodes")
+              "pod_addresses", "leave_to_owner", "pod_pools", "other_nodes", "run_addresses")
 
 
 def fixed_options(module: str, arguments: Mapping[str, Any]) -> dict[str, Any]:

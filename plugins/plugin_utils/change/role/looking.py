@@ -4,7 +4,8 @@
 """The first task of the role: reads the variables of one host, looks at its node, and adds its changes to the review.
 
 A host without changes is done after this task, unless the changes of another host need a verdict. The look of a new
-node waits for the options of the others, and ends in a later task; see ``new_nodes.py``.
+node waits for the options of the others, and ends in a later task; see ``new_nodes.py``. So does one that needs
+the addresses of the others; see ``play_nodes.py``.
 """
 
 from __future__ import annotations
@@ -55,6 +56,7 @@ from .entry import HostEntry
 from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
 from .play_hosts import with_other_hosts
+from .play_nodes import add_hosts, ask_host, modules_without_nodes, waits_for_hosts
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
 from .request import RoleRequest
@@ -165,8 +167,19 @@ class HostLook:
         if problem := settings.window.lost_protections(self._host):
             raise HostRefusedError(problem)
         compare_input(settings)
-        installed, done = self._read_node(modules, settings.may_keep_proxy)
-        if not waits_for_others(settings, self._variables):
+        return self._first_look(modules)
+
+    def _first_look(self, modules: NodeModules) -> dict[str, Any]:
+        """Look at the node, or prepare the look that ends when the other hosts have been read."""
+        record, settings = self.record, modules.settings
+        # The look reports the error of a node that cannot be read.
+        is_read = bool(modules_without_nodes(settings)) and not ask_host(modules.steps, self._host)
+        add_hosts(self._action, self._variables, settings)
+        lacks_hosts = is_read and waits_for_hosts(settings, self._variables)
+        # Only a look tells whether a node is new.
+        is_read_later = lacks_hosts and KUBE_PROXY not in settings.modules
+        installed, done = ({}, {}) if is_read_later else self._read_node(modules, settings.may_keep_proxy)
+        if not (lacks_hosts or waits_for_others(settings, self._variables)):
             return self._finish(modules, installed, done)
         self._waits = True
         record.save()
@@ -175,12 +188,14 @@ class HostLook:
         return modules.steps.with_ansible_fields(done)
 
     def _finish_waiting(self, settings: HostSettings) -> dict[str, Any]:
-        """Look at a new node again if the other nodes have something to tell."""
+        """Look at a node again if the other nodes have something to tell."""
         self._describe_use()
         set_timeout(self._action, self._host, settings.timeout)
         modules = NodeModules(HostSteps(self._action, self._variables.raw), self.record, settings)
-        if others := other_nodes(self._action, self._variables, settings, self.record.review):
+        is_new = waits_for_others(settings, self._variables)
+        if others := is_new and other_nodes(self._action, self._variables, settings, self.record.review):
             modules.options(KUBE_PROXY).values["other_nodes"] = others
+        if add_hosts(self._action, self._variables, settings) or others:
             return self._finish(modules, *self._read_node(modules))
         return self._finish(modules, note_system_changes(modules), {})
 

@@ -36,6 +36,7 @@ from ..look.host_steps import HostSteps
 from ..look.offers import NodeOffer, note_offer, noted_offer, noted_offers
 from ..records.store import marker_of
 from ..report.containers import CONTAINER_GROUP
+from .play_nodes import ask_other_host, hosts_to_ask
 from .protections import free_strategy
 
 #: So many nodes that have had rules are enough. To find them, a run reads at most so many hosts, one after the other.
@@ -63,27 +64,29 @@ def choose_hosts(action: Any, variables: Variables, review: str) -> dict[str, An
     batch = set(variables.raw["ansible_play_batch"]) if is_in_step else {variables.raw["inventory_hostname"]}
     asking = [HostRecord.read(host).settings for host, offer in noted_offers().items()
               if host in batch and offer["asks"] and not offer["is_configured"]]
-    chosen: dict[str, None] = {}
+    chosen = dict.fromkeys(hosts_to_ask(variables, batch))
     for path in dict.fromkeys(_export_path(settings) for settings in asking if settings):
         hosts = [host for host in _Cluster(action, variables, path).missing_hosts() if host not in _WANTED]
         # An inventory often lists the new hosts together.
         for host in hosts[::len(hosts) // _MOST_HOSTS + 1]:
             _WANTED.add(host)
-            if not _is_down(host, variables):
-                chosen[host] = None
-    return {"hosts": list(chosen)}
+            chosen[host] = None
+    return {"hosts": [host for host in chosen if not _is_down(host, variables)]}
 
 
 def read_offer(action: Any, variables: Variables, host: str) -> dict[str, Any]:
     """Note the offer of the host to which the task is delegated. The new nodes report one that cannot be read."""
-    if sum(not offer["asks"] for name, offer in noted_offers().items() if name in _WANTED) >= _ENOUGH:
-        return shown_as_skipped()
     own = variables.of_values({**variables.raw["ansible_delegated_vars"][host], "inventory_hostname": host})
     own = own.with_defaults()
+    set_timeout(action, str(variables.raw["inventory_hostname"]), NodeTimeout.of(own, 0, has_guard=False))
+    with as_delegate(action, variables):
+        ask_other_host(HostSteps(action, variables.raw), host)
+    has_enough = sum(not offer["asks"] for name, offer in noted_offers().items() if name in _WANTED) >= _ENOUGH
+    if has_enough or host not in _WANTED:
+        return shown_as_skipped()
     options = {"state_dir": own.read("kube_nat_state_dir") or own.read("node_state_dir"),
                "mode": own.read("kube_nat_mode"), "backend": own.read("kube_nat_backend") or own.read("node_backend"),
                "node_name": own.read("kube_nat_node_name") or own.read("node_name")}
-    set_timeout(action, str(variables.raw["inventory_hostname"]), NodeTimeout.of(own, 0, has_guard=False))
     with as_delegate(action, variables):
         result = HostSteps(action, variables.raw).command(
             OFFER, {OFFER: {name: str(value) for name, value in options.items() if value}})

@@ -31,6 +31,7 @@ from ..runtime.transfer import ensure_on_node, remote_state_dir
 from ..variables.option_variables import rewrite_messages
 from ..variables.settings import Options, Variables
 from .mapped_pods import MappedPods
+from .run_addresses import OPTION, chooses_sources, exported_pods
 from .selected_pods import SelectedPods
 
 display = Display()
@@ -131,6 +132,8 @@ class RuleRequests:
             self._send_cluster_file(arguments, cluster.file)
             arguments.update(MappedPods(arguments, cluster.file.path).arguments(),
                              node_candidates=cluster.node_candidates)
+            if chooses_sources(arguments):
+                arguments[OPTION] = {**arguments.get(OPTION, {}), "pods": exported_pods(cluster.file.path)}
             # Without a candidate, the node finds its name by its addresses.
             names = cluster.node_candidates and [str(arguments.get("node_name")), *cluster.node_candidates]
             arguments.update(SelectedPods(arguments, cluster.file.path).arguments(names))
