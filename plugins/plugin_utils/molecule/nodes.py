@@ -111,17 +111,21 @@ def find_nodes(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings:
             "ansible_host", "kube_nat_node_name", "node_name", "kube_override_hostname")), host.partition(".")[0]]
         item = next((known[key] for key in (str(key).lower() for key in keys if key) if key in known), None)
         if item is not None and item["metadata"]["name"] not in nodes:
-            # Another port or jump host changes nothing in a container.
-            variables = {name: given for name, given in hosts[host].items() if name != DESTINATION}
-            if settings.is_made_up:
-                variables["node_kube_nat"] = False
-            nodes[item["metadata"]["name"]] = Node(host, variables, item)
+            nodes[item["metadata"]["name"]] = Node(host, _in_container(hosts[host], settings), item)
         elif host in settings.hosts:
             raise ScenarioError(f"hosts: {host} has no Node of its own in the export. Set its variable node_name")
     if not nodes:
         raise ScenarioError("no host of the inventory has the name or an address of a Node in the export, so nothing "
                             "can be tested. Export the nodes too, or set the variable node_name of the hosts")
     return list(nodes.values())
+
+
+def _in_container(of_host: Mapping[str, Any], settings: Settings) -> dict[str, Any]:
+    """Return the variables that count in a container. Another port or jump host changes nothing there."""
+    variables = {name: given for name, given in of_host.items() if name != DESTINATION}
+    if settings.is_made_up:
+        variables["node_kube_nat"] = False
+    return variables
 
 
 def machine_warnings(export: Export, hosts: Mapping[str, Mapping[str, Any]], nodes: Sequence[Node]) -> list[str]:

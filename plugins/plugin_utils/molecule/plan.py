@@ -178,12 +178,16 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
         calico_checks.egress_checks().add(network, checks)
         if own.node.host not in {check.host for check in checks.all[first:]}:
             without_checks.append(own.node)
-    for node in without_checks:
-        # Entries that all hosts share have their pods only on some.
-        if len(without_checks) == len(tested) or not node.has_entries_for_pods:
+    _leave_out(without_checks, len(without_checks) < len(tested), checks)
+    return network
+
+
+def _leave_out(nodes: Sequence[Node], has_tested_hosts: bool, checks: Checks) -> None:
+    """Raise ``ScenarioError`` for hosts without a check, unless the pods of their entries may be on tested ones."""
+    for node in nodes:
+        if not (has_tested_hosts and node.has_entries_for_pods):
             raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
         checks.left_out["hosts that have none of the pods of their entries"].add(node.host)
-    return network
 
 
 def _note_other_firewalls(export: Export, network: Network, checks: Checks) -> None:

@@ -29,7 +29,7 @@ class OwnPods:
 
     def __init__(self, link: Segment, stack: contextlib.ExitStack) -> None:
         self.link, self._stack = link, stack
-        self.nodes = {number: machine for number, machine in enumerate(link.machines, 1)}
+        self.nodes = dict(enumerate(link.machines, 1))
         self._kubelets = {number: stack.enter_context(contextlib.closing(Kubelet(machine)))
                           for number, machine in self.nodes.items()}
         self._server = stack.enter_context(link.router.listen(ROUTER, PORT))
@@ -42,9 +42,9 @@ class OwnPods:
                              "-j", "MASQUERADE")
             self.start(f"kube-system/dns-{number}", number, 2)
 
-    def start(self, name: str, node: int, last: int) -> Node:
+    def start(self, name: str, node: int, last: int, shown: bool = True) -> Node:
         """Start a pod with the address 10.244.NODE.LAST."""
-        pod = self._kubelets[node].start(name, f"10.244.{node}.{last}")
+        pod = self._kubelets[node].start(name, f"10.244.{node}.{last}", shown=shown)
         self._listeners[name] = self._stack.enter_context(pod.listen("0.0.0.0", PORT))
         self._listeners[name].setblocking(False)
         return pod

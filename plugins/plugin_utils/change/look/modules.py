@@ -91,9 +91,7 @@ class NodeModules:
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request,
             effects=None if is_check or has_saves else self._effects_request(settings.modules),
-            noted_runs=request, selection=None if has_saves else {
-                "state_dir": settings.state_dir, "asks_for_proxy": asks_for_proxy,
-                "without_input": list(settings.without_input)})
+            noted_runs=request, selection=self._selection_request(asks_for_proxy, has_saves))
         self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
@@ -105,6 +103,13 @@ class NodeModules:
         for module in settings.modules:
             results[module] = self._note_module(module, steps[module], results[module], module in fields["checked"])
         record.results = {step: StepResult(*plain(known)) for step, known in results.items()}
+
+    def _selection_request(self, asks_for_proxy: bool, has_saves: bool) -> dict[str, Any] | None:
+        """Return what the node needs to answer for the modules that no variable switches on or off."""
+        if has_saves:
+            return None
+        return {"state_dir": self.settings.state_dir, "asks_for_proxy": asks_for_proxy,
+                "without_input": list(self.settings.without_input)}
 
     def _notes_request(self, is_check: bool, has_saves: bool) -> dict[str, Any]:
         """Return the argument of ``read_noted_runs``. A removal always looks in check mode."""

@@ -150,13 +150,9 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
-        fleet.beside_proxy += [host] * any(map(_is_beside_proxy, modules))
-        if record.has_kept_proxy:
-            fleet.kept_by_proxy.append(host)
+        _add_writers(fleet, record)
         for warning in record.warnings:
             fleet.warnings.setdefault(warning, []).append(host)
-        if any(module.has_obstacle for module in modules):
-            fleet.unwritable.append(host)
         alone[host] = _of_one_host(record)
         if record.joint.moves_jump:
             moving_jumps.add(host)
@@ -185,6 +181,16 @@ def _in_container(evidence: HostEvidence, host: str, containers: ContainerReview
     lost = {change.service_name for change in evidence.traffic.known_changes if change.is_loss}
     accepted = [*evidence.gate.accepted, *lost.intersection(containers.left_by_pods.get(host, ()))]
     return evidence._replace(gate=evidence.gate._replace(accepted=accepted))
+
+
+def _add_writers(fleet: Fleet, record: HostChanges) -> None:
+    """Record the other programs that write rules on a host."""
+    if any(map(_is_beside_proxy, record.modules)):
+        fleet.beside_proxy.append(record.host)
+    if record.has_kept_proxy:
+        fleet.kept_by_proxy.append(record.host)
+    if any(module.has_obstacle for module in record.modules):
+        fleet.unwritable.append(record.host)
 
 
 def _is_beside_proxy(module: ModuleResult) -> bool:

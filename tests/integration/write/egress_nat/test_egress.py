@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import has_changed
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.pod_entries import is_outdated
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import PodReader
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat
 from support.networks.cni_node import ADDRESSES, FIRST_POD
 from support.networks.own_addresses import SOURCES, address_of, own_addresses
@@ -48,7 +49,7 @@ def test_an_old_export_does_not_give_the_entry_to_the_next_pod(site):
 
     def expect_change(expected):
         def check():
-            assert has_changed() == expected
+            assert is_outdated("egress_nat", PodReader().read()) == expected
         site.node.run_inside(check)
 
     expect_change(False)
@@ -65,7 +66,7 @@ def test_an_old_export_does_not_give_the_entry_to_the_next_pod(site):
 def test_bad_input_is_refused_before_any_write(site):
     before = site.rules()
     for change, message in [
-            ({"from": "billing"}, "entries[1]: from: 'billing' is not a network, NAMESPACE/POD or NAMESPACE/*"),
+            ({"from": "billing"}, "entries[1]: from: 'billing' is not a network or NAMESPACE/POD"),
             ({"from": "*/one"}, "from: '*/one' is not a network"),
             ({"from": "10.244.0.0/33"}, "from: '10.244.0.0/33' is not a CIDR"),
             ({"from": "fd00:244::/56"}, "is not of the same family as fd00:244::/56"),

@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import json
 import threading
+from contextlib import ExitStack, closing
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.own_table.link_answers import ask_links
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from support.fakes.kubelet import Kubelet
 from support.harness.agent import Agent
 from support.harness.fleet import Fleet
 from support.packets.segment import segment
@@ -23,14 +25,19 @@ NAMED = [{"external": address, "endpoint": "mail/smtp-0", "announce": True} for 
 @pytest.fixture
 def link():
     """The third machine is no node."""
-    with segment(3) as created:
+    with segment(3) as created, ExitStack() as stack:
+        created.kubelets = [stack.enter_context(closing(Kubelet(machine))) for machine in created.machines[:2]]
         yield created
 
 
-def export(folder, pod_on):
+def place_pod(link, folder, pod_on):
+    """Start the pod on a node that shows no names, and export it."""
     nodes = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": f"node{number}"},
               "status": {"addresses": [{"type": "InternalIP", "address": f"192.0.2.1{number}"}]}} for number in (1, 2)]
     addresses = [f"10.244.{pod_on}.25", f"fd00:{pod_on}::25"]
+    for kubelet in link.kubelets:
+        kubelet.close()
+    link.kubelets[pod_on - 1].start("mail/smtp-0", *addresses, shown=False)
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "mail", "name": "smtp-0"},
            "spec": {"nodeName": f"node{pod_on}"},
            "status": {"phase": "Running", "podIP": addresses[0], "podIPs": [{"ip": text} for text in addresses]}}
@@ -54,7 +61,7 @@ def answering(link):
 @pytest.mark.parametrize(("address", "check"), [(ADDRESSES[1], True),
                                                 pytest.param(ADDRESSES[0], False, marks=pytest.mark.slow)])
 def test_a_task_refuses_the_address_of_another_machine(link, tmp_path, address, check):
-    export(tmp_path, pod_on=1)
+    place_pod(link, tmp_path, pod_on=1)
     hold(link.machines[2], address)
     result = task(link, 1, tmp_path, check)
     assert f"{address} cannot be announced, because {link.mac(link.machines[2])} already answers" in result["msg"]
@@ -64,9 +71,9 @@ def test_a_task_refuses_the_address_of_another_machine(link, tmp_path, address, 
 
 @pytest.mark.slow
 def test_a_task_waits_for_the_old_node_and_warns_if_that_is_left_out(link, tmp_path):
-    export(tmp_path, pod_on=1)
+    place_pod(link, tmp_path, pod_on=1)
     assert task(link, 1, tmp_path)["changed"]
-    export(tmp_path, pod_on=2)
+    place_pod(link, tmp_path, pod_on=2)
     assert "the Node node1 still answers for 192.0.2.25" in " ".join(task(link, 2, tmp_path, True)["warnings"])
     withdrawal = threading.Timer(1.5, task, (link, 1, tmp_path))
     withdrawal.start()
@@ -77,7 +84,7 @@ def test_a_task_waits_for_the_old_node_and_warns_if_that_is_left_out(link, tmp_p
 
 
 def test_an_announced_address_is_no_loss_and_needs_no_answer_outside_the_subnet(link, tmp_path):
-    export(tmp_path, pod_on=1)
+    place_pod(link, tmp_path, pod_on=1)
     node = link.machines[0]
     node.ip("route", "add", "default", "via", "192.0.2.1")
     options = {"mappings": [NAMED[1], {**NAMED[0], "external": "203.0.113.10"}], "refuse": []}
@@ -93,7 +100,7 @@ def test_an_announced_address_is_no_loss_and_needs_no_answer_outside_the_subnet(
 
 @pytest.mark.slow
 def test_healing_announces_only_when_the_other_machine_has_stopped(link, tmp_path):
-    export(tmp_path, pod_on=1)
+    place_pod(link, tmp_path, pod_on=1)
     node, agent = link.machines[0], Agent(link.machines[0], tmp_path)
     assert task(link, 1, tmp_path, **agent.options)["changed"]
     node.ip("neigh", "del", "proxy", ADDRESSES[0], "dev", "eth0")
@@ -109,10 +116,6 @@ def test_healing_announces_only_when_the_other_machine_has_stopped(link, tmp_pat
 
 
 def fleet_on(link, folder):
-    """The pod is on node1."""
-    link.machines[0].add_interface("pod0", [])
-    for address in ("10.244.1.25", "fd00:1::25"):
-        link.machines[0].ip("route", "add", address, "dev", "pod0")
     for machine in link.machines[:2]:
         machine.ip("route", "add", "default", "via", "192.0.2.1")
         machine.ip("route", "add", "default", "via", "2001:db8::1")
@@ -129,7 +132,7 @@ def fleet_on(link, folder):
 @pytest.mark.play
 @pytest.mark.ci
 def test_a_role_refuses_the_address_of_another_machine(link, tmp_path):
-    export(tmp_path, pod_on=1)
+    place_pod(link, tmp_path, pod_on=1)
     hold(link.machines[2], ADDRESSES[1])
     fleet_on(link, tmp_path).run("site.yml").failed(f"{link.mac(link.machines[2])} already answers for it")
     assert link.machines[0].exec("nft", "list", "ruleset") == "" and answering(link) == []
@@ -138,9 +141,9 @@ def test_a_role_refuses_the_address_of_another_machine(link, tmp_path):
 @pytest.mark.slow
 @pytest.mark.play
 def test_a_role_moves_an_address_only_if_it_also_writes_the_old_node(link, tmp_path):
-    export(tmp_path, pod_on=2)
+    place_pod(link, tmp_path, pod_on=2)
     assert task(link, 2, tmp_path)["changed"]
-    export(tmp_path, pod_on=1)
+    place_pod(link, tmp_path, pod_on=1)
     fleet = fleet_on(link, tmp_path)
     fleet.run("site.yml", "--check", "--limit", "node1").failed("Include node2 in the run")
     # The new node comes first.

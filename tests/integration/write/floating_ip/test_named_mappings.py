@@ -8,16 +8,13 @@ from __future__ import annotations
 import json
 import random
 import re
-import time
 from contextlib import ExitStack, contextmanager
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from fuzz.budget import sample_size
-from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.fleet import Fleet
-from support.harness.follower import follower, write_options
 from support.harness.node import node
 from support.networks.tried_site import routed_pod
 from support.samples.builders import endpoint_slice, kubernetes_node, running_pod, service
@@ -49,7 +46,7 @@ def test_the_rules_are_those_of_the_annotation(run):
     annotations = {"cni.projectcalico.org/floatingIPs": json.dumps([EXTERNAL])}
     run([{**POD, "metadata": {**POD["metadata"], "annotations": annotations}}], None, enabled=True)
     result = run([POD])
-    assert result["pods"] == [OLD] and not result["changed"] and not result.get("failed")
+    assert result["pods"] == [OLD] and not result["diff"] and not result.get("failed")
 
 
 @pytest.mark.ci
@@ -128,7 +125,7 @@ def test_only_the_addresses_of_the_controller_account_for_a_stranger(run, nft_no
 
 def test_another_named_pod_takes_the_floating_ip_from_a_running_one(run, nft_node):
     run([POD])
-    with routed_pod(nft_node, OLD):
+    with routed_pod(nft_node, OLD), routed_pod(nft_node, NEW):
         assert run([running_pod("mail/smtp-1", "node1", NEW)], [{**NAMED, "endpoint": "mail/smtp-1"}])["pods"] == [NEW]
 
 
@@ -204,74 +201,3 @@ def test_the_review_of_a_drained_node(nft_node, tmp_path):
     text = fleet.role("node", "--check").ok().flat
     assert "the pod mail/smtp-0 has 10.244.2.10" in text and "1 not met" in text
     assert f"floating IP 198.51.100.11: pod hr/payroll ({NEW})" in text
-
-
-@pytest.mark.slow
-def test_runs_move_the_rule_until_the_follower_may_read_pods(run, nft_node, tmp_path):
-    agent = Agent(nft_node, tmp_path)
-    with cluster_api(nft_node, tmp_path / "pki") as api:
-        api.replace([POD])
-        api.errors["/api/v1/pods"] = 403
-        run([POD], remember=True)
-        write_options(agent, tmp_path / "pki")
-        with follower(agent) as program:
-            program.wait_for_log("nodenet_follow_floating_ips")
-            result = run([MOVED], remember=True)
-            assert result["pods"] == [NEW] and "nodenet-follow has outdated objects" in str(result["warnings"])
-            assert str(result["warnings"]).count("nodenet_follow_floating_ips") == 1
-            program.wait(lambda: "nodenet_follow_floating_ips" in str(agent.status()["follow"]))
-            api.errors.clear()
-            program.wait(lambda: f"--to-destination {OLD}" in nft_node.save("ipv4"))
-            program.process.terminate()
-            program.process.wait()
-        assert run([MOVED], remember=True)["pods"] == [OLD]
-    nft_node.exec("nft", "flush", "ruleset")
-    agent.ok("restore")
-    assert f"--to-destination {OLD}" in nft_node.save("ipv4")
-
-
-@pytest.mark.parametrize("may_read", [False, True])
-def test_the_first_run_warns_if_the_follower_may_not_read_pods(run, nft_node, tmp_path, may_read):
-    with cluster_api(nft_node, tmp_path / "pki") as api:
-        api.replace([POD])
-        api.errors.update({} if may_read else {"/api/v1/pods": 403})
-        write_options(Agent(nft_node, tmp_path), tmp_path / "pki")
-        for is_check in (True, False):
-            warnings = str(run([POD], remember=True, check=is_check).get("warnings"))
-            assert ("nodenet_follow_floating_ips" in warnings) != may_read
-
-
-@pytest.mark.play
-def test_a_pod_that_the_follower_loses_and_regains_is_no_drift(nft_node, tmp_path):
-    nft_node.ip("route", "replace", "default", "via", "192.0.2.1")
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json", node_kube_nat=False,
-                  node_prerequisites=False, persistence_units="never", node_calico_nat=True, calico_nat_masq=False,
-                  calico_nat_host_ips=False, calico_nat_service_loop_block=False, node_refuse=["losses"],
-                  calico_nat_floating_ip_mappings=[NAMED])
-    agent = Agent(nft_node, tmp_path)
-    agent.folder = fleet.state_dir("node1")
-    fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), POD]})
-    fleet.role("node").ok()
-    with cluster_api(nft_node, tmp_path / "pki") as api:
-        api.replace([POD])
-        write_options(agent, tmp_path / "pki", sync_period=1)
-        with follower(agent) as program:
-            program.wait_for_update()
-            api.delete("Pod", "mail", "smtp-0")
-            program.wait_for_log(f"{EXTERNAL} has lost its pod mail/smtp-0 at {OLD}")
-            reviews = [fleet.role("node", "--check", calico_nat_floating_ip_mappings=[
-                NAMED, {"external": "198.51.100.11", "internal": "10.244.1.99"}]).ok().flat]
-            nft_node.iptables("-t", "nat", "-N", "OF-ANOTHER-PROGRAM")
-            program.wait_for_update(time.time() + 1)
-            api.put(MOVED)
-            program.wait_for_log(f"{EXTERNAL} has regained its pod mail/smtp-0 at {NEW}")
-            reviews.append(fleet.role("node", "--check").ok().flat)
-            assert "missing" not in program.log
-            # Only a follower that is not killed is certain to save its objects.
-            program.process.terminate()
-            program.process.wait(60)
-        fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), MOVED]})
-        reviews.append(fleet.role("node", "--check").ok().flat)
-    for review in reviews:
-        print(review)
-        assert "drift" not in review

@@ -38,7 +38,7 @@ def test_pods_come_and_go_without_a_run_and_are_no_change(site, tmp_path):
     site.start("billing/invoice-a", 1, 30)
     site.end(MAIL)
     site.start(MAIL, 1, 26)
-    fleet.run("site.yml", nodenet_plan=".nodenet/plan.json").ok()
+    fleet.run("site.yml", nodenet_plan=".nodenet/review.json").ok()
     assert (site.reached(), site.source_of(MAIL), site.source_of("billing/invoice-a")) == (
         MAIL, FLOATING_IP, "192.0.2.31")
 
@@ -54,8 +54,7 @@ def test_pods_come_and_go_without_a_run_and_are_no_change(site, tmp_path):
     again = fleet.run("site.yml").ok()
     assert not again.changed() and "drift" not in again.flat
 
-    fleet.run("site.yml", calico_nat_floating_ip_mappings=[], node_egress=[], nodenet_accept=["*"],
-              calico_nat_allow_empty=True).ok()
+    fleet.run("site.yml", calico_nat_floating_ip_mappings=[], node_egress=[], nodenet_accept=["*"]).ok()
     wait_until(lambda: followers(site) == [0, 0], "the service has ended", 30)
 
 
@@ -84,8 +83,7 @@ def test_expectations_name_pods_without_an_export(site, tmp_path):
         {"from": "outside", "to": f"{FLOATING_IP}:{PORT}", "reaches": MAIL},
         {"from": "billing/invoice-*", "to": f"{ROUTER}:{PORT}", "seen_as": "192.0.2.32"},
         {"from": MAIL, "to": f"{ROUTER}:{PORT}", "seen_as": FLOATING_IP},
-        {"from": "billing/invoice-a", "to": f"{FLOATING_IP}:{PORT}", "reaches": MAIL}],
-        nodenet_probe_from_controller=False)
+        {"from": "billing/invoice-a", "to": f"{FLOATING_IP}:{PORT}", "reaches": MAIL}])
     assert "4 expectations: 4 met" in fleet.run("site.yml", "--check").ok().flat
     fleet.run("site.yml").ok()
     wrong = [{**ENTRIES["node_egress"][0], "from": "billing/report-*"}]
@@ -96,9 +94,9 @@ def test_the_audit_reports_a_killed_service_and_a_run_starts_it_again(site, tmp_
     fleet = site.fleet(tmp_path)
     fleet.run("site.yml").ok()
     site.start("billing/invoice-a", 2, 30)
-    assert "pods-not-followed" not in fleet.playbook("verify").ok().flat
+    assert "follows the pods" not in fleet.playbook("verify").ok().flat
     os.kill(site.nodes[2].pod_followers()[0], signal.SIGKILL)
-    assert "pods-not-followed" in fleet.playbook("verify").flat
+    assert "the service that follows the pods does not run" in fleet.playbook("verify").flat
     fleet.run("site.yml").ok()
     assert followers(site) == [1, 1]
     fleet.playbook("remove", nodenet_accept=["*"]).ok()
