@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE
 from ..pods.records import read_pod_record
+from ..reconcile.owner import is_followed_node
 from ..runtime_files import FOLLOW_PODS, UNSTORED, is_running, read_runtime_file, write_runtime_file
 from ..state_dir import FOLLOW, StateDir
 from ..stored.format import StateError
@@ -74,6 +75,19 @@ def needs_follower(state_dir: StateDir) -> bool:
 def has_pod_follower() -> bool:
     """Return whether a program follows the pods of this node."""
     return is_running(FOLLOW_PODS) or is_running(FOLLOW)
+
+
+def unfollowed_warnings(state_dir: StateDir, configuration: Configuration, node: NodeState) -> list[str]:
+    """Return a warning if the user has installed the follower, and it cannot find the pods of the entries."""
+    if not (names_pods(configuration) and is_followed_node(state_dir)):
+        return []
+    from ..pods.local import SHOWS_NAMES
+    from ..pods.names import LOG_FOLDER
+
+    if node.read(SHOWS_NAMES):
+        return []
+    return [f"this node has no names of pods in {LOG_FOLDER}, so a new pod gets its entries only from the next run "
+            "with an export, also with nodenet_follow_floating_ips"]
 
 
 def is_outdated(module: str, pods: Sequence[LocalPod]) -> bool:

@@ -58,6 +58,7 @@ from .pod_entries import (
     names_pods,
     read_rules_with_pods,
     read_unstored,
+    unfollowed_warnings,
     write_unstored,
 )
 from .result_cache import ResultCache, is_cacheable
@@ -172,7 +173,8 @@ class _Session:
         if cache and not result.left_to and not (options.check_mode and result.changed):
             cache.write(result, self._context.warnings, self._configuration.kept)
         # The next run must not get these warnings from the cache.
-        self._context.warnings += about_families
+        self._context.warnings += [*about_families,
+                                   *unfollowed_warnings(self._state_dir, self._configuration, self._context.node)]
         if self._older_objects:
             self._context.warnings.append(older_warning(self._older_objects))
         return self._for_controller(result)

@@ -13,8 +13,10 @@ from contextlib import ExitStack, contextmanager
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from fuzz.budget import sample_size
+from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.fleet import Fleet
+from support.harness.follower import write_options
 from support.harness.node import node
 from support.networks.tried_site import routed_pod
 from support.samples.builders import endpoint_slice, kubernetes_node, running_pod, service
@@ -201,3 +203,10 @@ def test_the_review_of_a_drained_node(nft_node, tmp_path):
     text = fleet.role("node", "--check").ok().flat
     assert "the pod mail/smtp-0 has 10.244.2.10" in text and "1 not met" in text
     assert f"floating IP 198.51.100.11: pod hr/payroll ({NEW})" in text
+
+
+def test_a_follower_on_a_node_without_names_gets_a_warning(run, nft_node, tmp_path):
+    assert "has no names of pods" not in str(run([POD], remember=True)["warnings"])
+    with cluster_api(nft_node, tmp_path / "pki"):
+        write_options(Agent(nft_node, tmp_path), tmp_path / "pki")
+        assert "has no names of pods" in str(run([POD], remember=True)["warnings"])
