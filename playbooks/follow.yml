@@ -1,7 +1,7 @@
 ---
 # Creates a service account that can only list and watch what nodes need, and installs the service of the role
 # metal.nodenet.follow with its token. Your own credentials stay on the controller. The service updates the rules that
-# the role node or apply.yml has written from the cluster's objects: floating IPs also beside kube-proxy if
+# the role node or apply.yml has written from the cluster's objects: the floating IPs of Calico's annotations if
 # nodenet_follow_floating_ips is true, and the rules of Services only when kube-proxy has stopped.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.follow

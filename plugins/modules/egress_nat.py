@@ -22,9 +22,8 @@ description:
     each host its own address.
   - The manual has the details of each option and result, in C(docs/modules/egress_nat.md).
 notes:
-  - An entry that names pods has their addresses. A new pod gets it with the next run, or at once from the follower.
-  - When such a pod ends, healing or the follower removes its rule, so that the next pod at its address does not inherit
-    the entry. A task without O(remember) has neither. Run it again after each change of these pods.
+  - If an entry names pods, the task installs the node agent in O(state_dir), and starts the service C(nodenet-pods).
+    That gives each new pod its rule, and removes it when the pod ends, until the next reboot.
 seealso:
   - module: metal.nodenet.floating_ip
   - module: metal.nodenet.calico_masq
@@ -41,8 +40,9 @@ options:
     suboptions:
       from:
         description:
-          - A network, a pod as C(NAMESPACE/POD), or all pods of a namespace as C(NAMESPACE/*). Names need the Pods in
-            O(cluster). Pods in the network of their node are left out.
+          - A network, or pods as C(NAMESPACE/POD), which can end with C(*), as in C(billing/invoice-*) or C(billing/*).
+            Pods in the network of their node are left out.
+          - The node finds its own pods. Only one that does not show their names needs the Pods in O(cluster).
         type: str
         required: true
       to:
@@ -80,8 +80,6 @@ EXAMPLES = r"""
       - from: 10.244.0.0/16
         to: [198.51.100.128/25]
         address: keep
-    cluster: files/cluster.json
-    node_name: "{{ inventory_hostname }}"
 
 - name: Give a network of pods an address for all that is outside the cluster
   metal.nodenet.egress_nat:
@@ -162,7 +160,8 @@ left_to:
   version_added: 0.12.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
-  returned: with O(remember=true), or if the node has a saved configuration
+  returned: with O(remember=true), if the node has a saved configuration, or if entries that name pods
+    change
   type: bool
 traffic:
   description: What the plan changes for new connections, with the number of C(losses) and the C(changes),

@@ -48,8 +48,10 @@ options:
         type: str
       endpoint:
         description:
-          - The pod as C(NAMESPACE/NAME). Its address and node come from the Pods in O(cluster), or else from an
-            endpoint. Only that node gets the rule, and none does if the pod is gone.
+          - The pod as C(NAMESPACE/NAME). Only its node gets the rule, and none does if the pod is gone. A node that
+            does not show the names of its pods needs the Pods or the endpoints in O(cluster).
+          - The task installs the node agent in O(state_dir), and starts the service C(nodenet-pods), which moves the
+            rule with the pod until the next reboot.
           - Beside O(mappings[].internal), this can be any text.
         type: str
       announce:
@@ -92,7 +94,7 @@ options:
         O(state=absent) removes all its rules.
       - With V(false), the task adds, changes or removes only the floating IPs in its input. A mapping replaces the one
         with the same external address. O(state=absent) removes a mapping by that address. If you also give its pod,
-        that must match. A name is looked up only when its task runs.
+        that must match.
       - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
         floating IPs.
       - In a loop, the default is V(false), so that each item keeps the floating IPs of the others.
@@ -143,8 +145,6 @@ EXAMPLES = r"""
     mappings:
       - external: 198.51.100.10
         endpoint: default/web-1
-    cluster: files/cluster.json
-    node_name: "{{ inventory_hostname }}"
 
 - name: Give a pod an address of the nodes' subnet in both directions, with two open ports
   metal.nodenet.floating_ip:
@@ -154,8 +154,6 @@ EXAMPLES = r"""
         announce: true
         outgoing: true
         ports: [25, 587]
-    cluster: files/cluster.json
-    node_name: "{{ inventory_hostname }}"
 
 - name: Read the floating IPs from the annotations of pods
   metal.nodenet.floating_ip:
@@ -261,7 +259,8 @@ left_to:
   version_added: 0.12.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
-  returned: with O(remember=true), or if the node has a saved configuration
+  returned: with O(remember=true), if the node has a saved configuration, or if entries that name pods
+    change
   type: bool
 traffic:
   description: What the plan changes for new connections, with the number of C(losses) and the C(changes),

@@ -329,7 +329,8 @@ left_to:
   version_added: 0.12.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
-  returned: with O(remember=true), or if the node has a saved configuration
+  returned: with O(remember=true), if the node has a saved configuration, or if entries that name pods
+    change
   type: bool
 traffic:
   description: What the plan changes for new connections, with the number of C(losses) and the C(changes),

@@ -90,6 +90,12 @@ class Lab:
         self.kubectl("-n", namespace, "patch", "pod", name, "--subresource=status",
                      "-p", json.dumps({"status": {"phase": "Running", "podIP": address}}))
 
+    def show_pod(self, name: str, host: str, address: str) -> None:
+        """Let only the node of an address show a pod, which is the namespace of a host."""
+        for node in self.nodes.values():
+            is_here = node.name == f"node{address.split('.')[2]}"
+            node.show_pod(name, self.network[host] if is_here else None, address)
+
     def churn(self, rate: float, services: int = len(objects.APPS)) -> AbstractContextManager[Churn]:
         """Change ``rate`` endpoints per second during a block, spread over so many Services."""
         return churn(self.api, rate, services)

@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import json
+import secrets
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -55,6 +57,20 @@ class Machine:
         subprocess.run(["nsenter", f"--target={self._pid}", f"--net=/run/netns/{network.name}", *_NAMESPACES,
                         "setsid", "--fork", "sleep", "infinity"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                        stderr=subprocess.DEVNULL, check=True)
+
+    def show_pod(self, name: str, network: Node | None, address: str = "") -> None:
+        """Show a namespace as the pod NAMESPACE/NAME, as a kubelet and a CNI do. Without one, the pod has ended."""
+        namespace, _slash, pod = name.partition("/")
+        self.exec("sh", "-ec", f"mkdir -p /var/log/pods; rm -f /var/lib/cni/results/{pod}-*; "
+                               "ip link add name ended type veth; ip link delete ended")
+        if network:
+            sandbox = f"{pod}-{secrets.token_hex(4)}"
+            subprocess.run(["nsenter", f"--target={self._pid}", f"--net=/run/netns/{network.name}", *_NAMESPACES, "sh",
+                            "-ec", f"touch /run/{sandbox}; mount --bind /proc/self/ns/net /run/{sandbox}"], check=True)
+            self.write(f"/var/lib/cni/results/{sandbox}", json.dumps({
+                "containerId": sandbox, "ifName": "eth0", "netns": f"/run/{sandbox}",
+                "cniArgs": [["K8S_POD_NAMESPACE", namespace], ["K8S_POD_NAME", pod]],
+                "result": {"ips": [{"address": f"{address}/32"}]}}))
 
     def is_running(self, pid: str) -> bool:
         """Return whether a process of this machine exists."""

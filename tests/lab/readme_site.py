@@ -145,12 +145,17 @@ class ReadmeSite(Lab):
         self.join(3)
         self.type(f"sed -i 's/node2: }}/node2: , node3: }}/' inventory.yml; {EXPORT}").ok()
 
-    def start_smtp(self, number: int) -> None:
-        """End the pod mail/smtp-0, and create it on a node. That node's server answers for it."""
+    def start_smtp(self, number: int, is_shown: bool = False) -> None:
+        """End the pod mail/smtp-0, and create it on a node. That node's server answers for it.
+
+        ``is_shown``: the node shows its name. Otherwise only the API has it.
+        """
         for other in NUMBERS:
             self.network[f"server{other}"].ip("address", "flush", "to", f"10.244.{other}.30/32")
         self.add(f"server{number}", f"address 10.244.{number}.30/32 dev eth0")
         self.run_pod("mail", "smtp-0", f"10.244.{number}.30")
+        if is_shown:
+            self.show_pod("mail/smtp-0", f"server{number}", f"10.244.{number}.30")
         self.cleanup.callback(self.kubectl, "-n", "mail", "delete", "pod", "smtp-0", "--force", "--ignore-not-found")
 
     def change(self, host: str, command: str, undo: str) -> None:

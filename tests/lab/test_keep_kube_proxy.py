@@ -23,6 +23,7 @@ from lab.example import SITE, move_web1, replace_pod, save_files, start_clients,
 from lab.network import NUMBERS, node_address
 from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of, type_commands
+from lab.readme_site import FOLLOW
 from support.harness.manual_page import PageBlock, blocks_of
 from support.harness.waiting import wait_until
 from support.packets.traffic import run_server
@@ -68,6 +69,7 @@ def _start_smtp(lab: Lab, number: int) -> None:
         lab.exec(f"server{other}", "ip", "address", "flush", "to", f"10.244.{other}.30/32")
     lab.exec(f"server{number}", "ip", "address", "add", f"10.244.{number}.30/32", "dev", "eth0")
     lab.run_pod("mail", "smtp-0", f"10.244.{number}.30")
+    lab.show_pod("mail/smtp-0", f"server{number}", f"10.244.{number}.30")
     [route] = re.findall(r"(?m)^ip route .*", _PAGE)
     lab.exec("client", *route.replace(node_address(1), node_address(number)).split())
 
@@ -198,10 +200,16 @@ def test_after_a_flush_the_audit_fails_until_kube_proxy_is_restarted(lab: Lab, c
     failed.failed("3 nodes: 1 ok", "Restart kube-proxy")
 
 
+def test_the_floating_ip_follows_its_pod_without_a_run(lab: Lab) -> None:
+    for number in (1, 3):
+        _start_smtp(lab, number)
+        _wait_for_smtp(lab, number)
+
+
 def test_the_follower_moves_the_floating_ip_and_leaves_the_rest_to_kube_proxy(
         lab: Lab, followers: dict[str, str]) -> None:
     with _without_lost_connections(lab):
-        [installed] = follow_blocks(lab, _section("Follow pods"))
+        installed = type_commands(lab, FOLLOW).ok()
         command = re.findall(r"Start or restart: (/.* follow)", installed.stdout)[0].split()
         for name, node in lab.nodes.items():
             # As if kube-proxy's configuration had this value.

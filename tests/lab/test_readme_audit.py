@@ -16,7 +16,6 @@ from lab.example import SITE
 from lab.network import NUMBERS, node_address
 from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, type_commands
-from support.harness.waiting import wait_until
 from support.samples.builders import sep_chain
 
 pytestmark = pytest.mark.spoils_lab
@@ -49,12 +48,10 @@ def test_a_damaged_node_is_found(lab: Lab) -> None:
 
 
 def test_the_floating_ip_works_beside_kube_proxy(lab: Lab) -> None:
-    export, inventory, site, check, output, write = readme.EXAMPLE
-    lab.kubectl("create", "namespace", "mail")
-    wait_until(lambda: lab.kubectl("-n", "mail", "get", "serviceaccounts", "-o", "name"), "pods can be created")
+    directory, inventory, site, check, output, write = readme.EXAMPLE
     lab.exec("server1", "ip", "address", "add", "10.244.1.30/32", "dev", "eth0")
-    lab.run_pod("mail", "smtp-0", "10.244.1.30")
-    lab.exec("ctl", "bash", "-ec", export.text)
+    lab.show_pod("mail/smtp-0", "server1", "10.244.1.30")
+    lab.exec("ctl", "bash", "-ec", directory.text)
     # The nodes have no DNS names.
     for number in NUMBERS:
         lab.ctl.write(f"{SITE}/host_vars/node{number}.yml", f"ansible_host: {node_address(number)}")

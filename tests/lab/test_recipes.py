@@ -14,7 +14,8 @@ from lab.network import OUTSIDE, node_address
 from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of
 from lab.readme_site import EXPORT, FOLLOW, REVIEW, UNDO, WRITE
-from support.harness.manual_page import blocks_of, matches
+from support.harness.manual_page import blocks_of
+from support.harness.waiting import wait_until
 from support.packets.traffic import Reply, run_server
 
 _FILES = "/var/lib/nodenet /run/nodenet-code /etc/sysctl.d/*nodenet* /etc/modules-load.d/nodenet*"
@@ -59,27 +60,26 @@ def test_the_runbook(site):
 
 
 def test_move_a_floating_ip(calico_site):
-    site, (file, export, output) = calico_site, recipe("Move a floating IP")
-    follow_blocks(site, [file])
+    site = calico_site
+    follow_blocks(site, recipe("Move a floating IP"))
+    site.start_smtp(1, is_shown=True)
+    site.review_and_write()
     for number in (1, 2):
-        site.start_smtp(number)
-        follow_blocks(site, [export])
-        reviewed, _written = site.review_and_write()
+        site.start_smtp(number, is_shown=True)
         site.change("client", f"ip route replace 198.51.100.10 via {node_address(number)}",
                     "ip route delete 198.51.100.10")
         assert site.reply("client", "198.51.100.10") == Reply(f"server{number}", OUTSIDE)
-        assert "198.51.100.10" not in site.rules(f"node{3 - number}")
-    assert matches(output.text, reviewed.stdout), reviewed.stdout
+        wait_until(lambda other=f"node{3 - number}": "198.51.100.10" not in site.rules(other), "the old rule is gone")
 
 
 def test_give_a_pod_its_own_address(calico_site):
     site = calico_site
-    site.start_smtp(1)
+    site.start_smtp(1, is_shown=True)
     site.change("server1", "ip route replace default via 10.244.1.1 src 10.244.1.30",
                 "ip route replace default via 10.244.1.1")
     # A new disk does not end an announcement.
     site.cleanup.callback(site.type, "ansible-playbook -i inventory.yml metal.nodenet.remove")
-    follow_blocks(site, [*recipe("Give a pod its own address"), recipe("Move a floating IP")[1]])
+    follow_blocks(site, recipe("Give a pod its own address"))
     site.review_and_write()
     with run_server(site.network["server1"], "smtp", 25):
         assert site.reply("client", "192.0.2.25", 25) == Reply("smtp", OUTSIDE)
@@ -147,6 +147,7 @@ def test_give_a_namespace_its_own_source_address_and_exempt_a_network(site):
         site.add("client", f"route 10.244.{number}.0/24 via {node_address(number)}")
         site.cleanup.callback(site.network[f"node{number}"].status, "ip", "address", "delete",
                               f"192.0.2.2{number}/24", "dev", "eth0")
+    site.show_pod("shop/cart", "pod1", "10.244.1.20")
     follow_blocks(site, [*recipe("Give a namespace its own source address"),
                          *recipe("Exempt a network from masquerading")])
     site.review_and_write()

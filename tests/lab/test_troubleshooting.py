@@ -286,21 +286,6 @@ def test_the_credentials_of_the_follower_are_refused(written):
     site.assert_follows(1, 2, server=2)
 
 
-def test_a_floating_ip_keeps_the_address_of_an_old_pod(site):
-    site.start_smtp(1)
-    site.add_calico()
-    follow_blocks(site, blocks_of(section_of("guide/recipes.md", "Move a floating IP"))[:2])
-    site.set_up()
-    site.type(FOLLOW).ok()
-    site.start_smtp(2)
-    site.assert_follows(1, 2, server=2)
-    assert "198.51.100.10" in site.rules("node1")
-    site.ctl.write(f"{SITE}/group_vars/nodes/test.yml", quoted("The follower is outdated", "nodenet_follow"))
-    site.type(FOLLOW).ok()
-    wait_until(lambda: "198.51.100.10" in site.rules("node2") and "198.51.100.10" not in site.rules("node1"),
-               "the floating IP has moved")
-
-
 def test_a_node_is_unreachable_in_the_review(written):
     site = written
     site.set(**CHANGE)

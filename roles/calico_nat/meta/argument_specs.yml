@@ -135,9 +135,12 @@ argument_specs:
             type: bool
           endpoint:
             description:
-              - The pod as C(NAMESPACE/NAME). Its address and node come from the
-                Pods in O(calico_nat_cluster), or else from an endpoint. Only that
-                node gets the rule, and none does if the pod is gone.
+              - The pod as C(NAMESPACE/NAME). Only its node gets the rule, and none
+                does if the pod is gone. A node that does not show the names of
+                its pods needs the Pods or the endpoints in O(calico_nat_cluster).
+              - The task installs the node agent in O(calico_nat_state_dir), and
+                starts the service C(nodenet-pods), which moves the rule with the
+                pod until the next reboot.
               - Beside O(calico_nat_floating_ip_mappings[].internal), this can be
                 any text.
             type: str
@@ -154,8 +157,7 @@ argument_specs:
           outgoing:
             description:
               - Servers outside the cluster see this address as the source of the
-                pod's connections. This needs the Nodes in O(calico_nat_cluster),
-                or further networks of pods.
+                pod's connections. This needs a known network of pods.
             type: bool
           ports:
             description:

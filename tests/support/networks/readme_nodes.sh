@@ -49,19 +49,25 @@ add_node 2
 add_service kube-system kube-dns 53
 add_service default web 80
 add_service default old 81
-# The README's task names a pod, and has the default state directory, so each node gets its own /var/lib.
+# The README's task names a pod, and has the default state directory, so each node gets its own /var/lib and /var/log.
 prepare_readme() {
-  cat >~/cluster/smtp <<END
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "mail", "name": "smtp-0"},
- "spec": {"nodeName": "node1"}, "status": {"phase": "Running", "podIP": "10.244.1.30"}}
-END
+  ip netns add smtp
+  ip -n node1 link add smtp up type veth peer name eth0 netns smtp
+  ip -n node1 route add 10.244.1.30 dev smtp
+  ip -n smtp addr add 10.244.1.30/32 dev eth0
+  ip -n smtp link set eth0 up
   for name in node1 node2; do
-    mkdir "/run/disk-$name"
+    mkdir -p "/run/disk-$name"/{pods,cni/results}
     cat >~/"python-$name" <<END
 #!/bin/sh
-exec unshare --mount sh -ec 'mount --bind /run/disk-$name /var/lib; exec "\$0" "\$@"' $(command -v python) "\$@"
+exec unshare --mount sh -ec 'mount --bind /run/disk-$name /var/lib; mount --bind /var/lib /var/log
+  exec "\$0" "\$@"' $(command -v python) "\$@"
 END
     chmod +x ~/"python-$name"
   done
+  cat >/run/disk-node1/cni/results/smtp <<END
+{"containerId": "smtp", "ifName": "eth0", "netns": "/run/netns/smtp", "result": {"ips": [{"address": "10.244.1.30/32"}]},
+ "cniArgs": [["K8S_POD_NAMESPACE", "mail"], ["K8S_POD_NAME", "smtp-0"]]}
+END
   sed -i "s|{{ ansible_playbook_python }}|$HOME/python-{{ inventory_hostname }}|" ~/simulated.yml
 }

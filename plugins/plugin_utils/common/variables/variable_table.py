@@ -265,7 +265,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_rollback_run": PlaybookVariable("str", "rollback", {
         "rollback": "the run to undo: newest, the id of a run, last_per_node, or none"}, "newest"),
     "nodenet_follow_floating_ips": PlaybookVariable("bool", "follow", {
-        "follow": "also grant the right to read Pods and WorkloadEndpoints, for floating IPs and egress entries"},
+        "follow": "also grant the right to read Pods and WorkloadEndpoints, for Calico's annotations"},
         False, may_be_empty=True),
     "nodenet_inventories": PlaybookVariable("list", "molecule_init", {
         "molecule_init": "paths of inventories, each of which gets its own scenario"},

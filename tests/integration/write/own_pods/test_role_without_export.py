@@ -51,7 +51,9 @@ def test_pods_come_and_go_without_a_run_and_are_no_change(site, tmp_path):
     site.wait_for_source("billing/invoice-b", "192.0.2.32")
     site.wait_for_source("hr/payroll", "192.0.2.11")
     assert site.source_of("billing/report") == "192.0.2.12" and site.holders() == [2]
+    stored = {path: path.read_text() for path in tmp_path.glob("state/*/applied/*")}
     again = fleet.run("site.yml").ok()
+    assert len(stored) == 4 and all(path.read_text() == text for path, text in stored.items()), str(stored)
     assert not again.changed() and "drift" not in again.flat
 
     fleet.run("site.yml", calico_nat_floating_ip_mappings=[], node_egress=[], nodenet_accept=["*"]).ok()
