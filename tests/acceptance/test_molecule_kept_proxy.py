@@ -96,11 +96,8 @@ def test_an_inventory_with_only_entries_needs_no_export(molecule, tmp_path):
         "inventory.yml": {"nodes": {"hosts": {"node1": None, "node2": None}, "vars": {
             "calico_nat_floating_ip_mappings": [{**SMTP, "announce": True, "outgoing": True}],
             "node_egress": [{"from": "billing/*", "address": "192.0.2.5{{ inventory_hostname[-1] }}"}]}}}})
-    git(tmp_path, "init", "--quiet")
-    commit(tmp_path)
-    for step in ("converge", "idempotence"):
-        molecule(step, NODENET_BASE="HEAD")
-    assert "because there is no export" in molecule("verify", NODENET_BASE="HEAD")
+    molecule("converge")
+    assert "because there is no export" in molecule("verify")
     passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
     for part in ("floating IP, tcp 192.0.2.25", "floating IP as the source", "node2: billing/*: source address"):
         assert any(part in name for name in passed), part

@@ -140,10 +140,10 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
     sources.append(write_json(folder / "hosts.json", {CONTAINER_GROUP: {"hosts": dict.fromkeys(containers)}}))
     controller = {"molecule_connection": "local_offline" if settings.playbook else "local",
                   "molecule_python": sys.executable}
-    replaced = dict(_REPLACED)
+    replaced = {**_REPLACED, "nodenet_cluster_file": settings.cluster}
     if settings.is_made_up and playbook != _READ_VARIABLES:
-        # The real nodes have no cluster, so they get no Services.
-        replaced["node_kube_nat"] = False
+        # The real nodes have no cluster, so they get no Services. Only node_cluster may lack them.
+        replaced.update(node_kube_nat=False, node_cluster=settings.cluster, nodenet_cluster_file=None)
     if playbook == _READ_VARIABLES:
         # Its only task runs on localhost and connects to nothing. It needs the real connections of the other hosts.
         controller["ansible_connection"] = replaced.pop("ansible_connection")
@@ -151,8 +151,7 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
         write_json(folder / f"host_vars/{name}.json", controller)
     for host, container in containers.items():
         write_json(folder / f"host_vars/{host}.json", {"podman_piped_container": container})
-    extra = write_json(folder / "variables.json", {
-        **replaced, "nodenet_cluster_file": settings.cluster, "nodenet_dir": str(work / "nodenet"), **variables})
+    extra = write_json(folder / "variables.json", {**replaced, "nodenet_dir": str(work / "nodenet"), **variables})
     return [str(CONTAINER_FILES / "files/offline.sh"), "ansible-playbook",
             *(f"--inventory={source}" for source in sources), f"--extra-vars=@{extra}", playbook]
 
