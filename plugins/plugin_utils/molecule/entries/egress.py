@@ -19,6 +19,7 @@ from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.expectations.layout import valid_networks
 from ....module_utils.messages import first_names
+from ....module_utils.pods.selection import ANY_POD, selects
 from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
 from ...common.variables.settings import EGRESS
@@ -71,7 +72,7 @@ class EgressChecks:
         if entry.network:
             return is_in(pod, [entry.network])
         name = self._export.names_by_pod.get(pod, [""])[0]
-        return entry.source in (name, f"{name.partition('/')[0]}/*")
+        return selects(entry.source, name)
 
     def seen_as(self, pod: str, destination: str) -> str:
         """Return the source that the entries give to a connection to the outside; empty if none matches."""
@@ -156,7 +157,7 @@ def add_entries_without_pods(export: Export, hosts: Sequence[EgressChecks], chec
                         and family(pod) in map(family, entry.destinations)})
         if nodes:
             checks.fail(own.node, SOURCE, source, f"its pods are on {first_names(nodes)}, where {EGRESS} lacks it")
-        elif entry.network or source.endswith("/*"):
+        elif entry.network or source.endswith(ANY_POD):
             checks.left_out[f"entries of {EGRESS} for which the export has no running pod"].add(source)
         else:
             checks.fail(own.node, SOURCE, source, f"the export has no running pod {source} with such an address")

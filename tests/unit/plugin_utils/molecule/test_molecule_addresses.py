@@ -62,6 +62,12 @@ def test_an_entry_is_tested_with_what_earlier_ones_and_floating_ips_leave():
     assert {"billing/job-0 on node1", "mail/* on node2"} in plan.checks.left_out.values()
 
 
+def test_a_star_selects_the_rest_of_a_name():
+    plan = plan_of({**BILLING, "from": "billing/job-*"}, pods=[*PODS, running_pod("billing/db", "node1", "10.244.1.8")])
+    assert {pod for (pod, _server), seen in sources(plan).items() if seen == "192.0.2.50"} == {
+        "10.244.1.7", "10.244.1.9"}
+
+
 def test_keep_without_destinations_has_both_families():
     assert sources(plan_of({"from": "billing/job-0", "address": "keep"})) == {
         ("10.244.1.7", OUTSIDE): "10.244.1.7", ("fd00::7", "2001:db8:ffff:0:ffff:ffff:ffff:fffe"): "fd00::7"}
