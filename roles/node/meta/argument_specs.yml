@@ -145,8 +145,8 @@ argument_specs:
         elements: dict
       node_pod_networks: &node_pod_networks
         description:
-          - For O(node_egress) and for floating IPs with C(outgoing), the networks of pods that neither the Nodes nor
-            the IPPools of the cluster show.
+          - For O(node_egress) and for floating IPs with C(outgoing), the networks of pods that neither the cluster's
+            objects nor the rules on the nodes show.
         type: list
         elements: str
       node_expect: &node_expect
