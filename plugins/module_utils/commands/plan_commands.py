@@ -7,11 +7,16 @@ from __future__ import annotations
 
 import gc
 import json
+from collections.abc import Sequence
+from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..agent.earlier_runs import last_configuration
+from ..cluster.inside import FoundInside
 from ..inside.detect import shown_by_host
 from ..node_state.from_kernel import KernelState
+from ..state_dir import DEFAULT_PATH, StateDir
 from . import preview
 from .module_exit import exit_with
 from .node_offer import node_offer
@@ -26,7 +31,7 @@ def main() -> None:
                             "edits": {"type": "dict"},
                             "effects": {"type": "dict"},
                             "expectations": {"type": "raw"},
-                            "inside": {"type": "bool"},
+                            "inside": {"type": "dict"},
                             "offer": {"type": "dict"},
                             "request": {"type": "str", "no_log": True}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
@@ -37,7 +42,15 @@ def main() -> None:
     if params["offer"]:
         exit_with(module, lambda: node_offer(params["offer"]))
     if params["inside"]:
-        exit_with(module, lambda: {"changed": False, "inside": list(shown_by_host(KernelState(read_only=True)))})
+        exit_with(module, lambda: _inside(**params["inside"]))
     runs = [validated_run(run["module"], run["options"]) for run in params["runs"]]
     exit_with(module, lambda: outlook(runs, params["compares_all"], params["expectations"], params["edits"],
                                       params["effects"]))
+
+
+def _inside(modules: Sequence[str], state_dir: str = DEFAULT_PATH) -> dict[str, Any]:
+    """Return what the node shows to the other hosts of its play, and the hosts that all of some modules have kept."""
+    kept = [FoundInside.from_kept(last_configuration(StateDir(state_dir), module).kept or {}) for module in modules]
+    hosts = [set(found.hosts if found else ()) for found in kept]
+    return {"changed": False, "inside": list(shown_by_host(KernelState(read_only=True))),
+            "kept_hosts": sorted(set.intersection(*hosts)) if hosts else []}

@@ -56,7 +56,7 @@ from .entry import HostEntry
 from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
 from .play_hosts import with_other_hosts
-from .play_nodes import add_hosts, ask_host, modules_without_nodes, waits_for_hosts
+from .play_nodes import add_hosts, waits_for_hosts
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
 from .request import RoleRequest
@@ -172,10 +172,8 @@ class HostLook:
     def _first_look(self, modules: NodeModules) -> dict[str, Any]:
         """Look at the node, or prepare the look that ends when the other hosts have been read."""
         record, settings = self.record, modules.settings
-        # The look reports the error of a node that cannot be read.
-        is_read = bool(modules_without_nodes(settings)) and not ask_host(modules.steps, self._host)
+        lacks_hosts = waits_for_hosts(modules.steps, settings, self._variables)
         add_hosts(self._action, self._variables, settings)
-        lacks_hosts = is_read and waits_for_hosts(settings, self._variables)
         # Only a look tells whether a node is new.
         is_read_later = lacks_hosts and KUBE_PROXY not in settings.modules
         installed, done = ({}, {}) if is_read_later else self._read_node(modules, settings.may_keep_proxy)

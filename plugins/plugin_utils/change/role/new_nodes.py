@@ -64,7 +64,7 @@ def choose_hosts(action: Any, variables: Variables, review: str) -> dict[str, An
     batch = set(variables.raw["ansible_play_batch"]) if is_in_step else {variables.raw["inventory_hostname"]}
     asking = [HostRecord.read(host).settings for host, offer in noted_offers().items()
               if host in batch and offer["asks"] and not offer["is_configured"]]
-    chosen = dict.fromkeys(hosts_to_ask(variables, batch))
+    chosen = dict.fromkeys(hosts_to_ask(batch))
     for path in dict.fromkeys(_export_path(settings) for settings in asking if settings):
         hosts = [host for host in _Cluster(action, variables, path).missing_hosts() if host not in _WANTED]
         # An inventory often lists the new hosts together.

@@ -163,11 +163,14 @@ def test_without_nodes_the_hosts_of_the_play_are_the_nodes_whatever_the_limit_is
         # The third host has no entry, so only the others can ask it.
         for name in ("node1", "node2"):
             fleet.write(f"host_vars/{name}.yml", {"node_egress": ENTRIES})
-        fleet.role("node").ok()
         expected = (["10.244.1.0/24", "10.244.2.0/23"], ["192.0.2.11", "192.0.2.12", "192.0.2.13"])
+        fleet.role("node", "--limit", "node1").ok()
+        assert inside_of(fleet.nodes["node1"]) == expected
+        fleet.role("node").ok()
         assert inside_of(fleet.nodes["node1"]) == inside_of(fleet.nodes["node2"]) == expected
-        for options in ((), ("--limit", "node1")):
-            assert "changed=1" not in fleet.role("node", *options).ok().text
+        assert "changed=1" not in fleet.role("node").ok().text
+        fleet.nodes["node3"].ip("address", "flush", "dev", "eth0")
+        assert "changed=1" not in fleet.role("node", "--limit", "node1").ok().text
         assert inside_of(fleet.nodes["node1"]) == expected
 
 
