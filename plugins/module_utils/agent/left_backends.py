@@ -29,7 +29,7 @@ def own_rules_to_remove(params: ModuleOptions, context: RunContext) -> Dataplane
     """Return the dataplane with the rules and announcements that Felix does not know; None if the node has none."""
     if not isinstance(params, FloatingIPOptions):
         return None
-    companion = companion_of([], params, ())
+    companion = companion_of([], params, (), context)
     return companion if companion.removal(context) else None
 
 

@@ -165,8 +165,8 @@ def _detect(options: EgressOptions, context: RunContext, earlier: EarlierRuns,
     from ..inside.detect import SourceEntry, with_inside
 
     return with_inside(EGRESS_MODULE, detection, context, earlier, [
-        SourceEntry(entry.place, entry.families, entry.destinations and [to.text for to in entry.destinations],
-                    _may_reach_pods(entry)) for entry in read_entries(options.entries or (), [])])
+        SourceEntry(entry.place, entry.families, [to.text for to in entry.destinations or ()], _may_reach_pods(entry))
+        for entry in read_entries(options.entries or (), [])])
 
 
 def _may_reach_pods(entry: EgressEntry) -> bool:

@@ -42,8 +42,8 @@ class SourceEntry(NamedTuple):
     #: For messages.
     place: str
     families: Sequence[str]
-    #: The key ``to``; None for all that is outside the cluster.
-    destinations: Sequence[str] | None = None
+    #: The key ``to``; empty for all that is outside the cluster.
+    destinations: Sequence[str] = ()
     #: False if it needs no network of pods while the run knows no pod.
     needs_network: bool = True
 
@@ -172,7 +172,7 @@ class _Search:
         for entry in entries:
             for family in entry.families:
                 networks = own.in_family(family).pods
-                reaches_pods = entry.destinations is None or any(covers(entry.destinations, text) for text in networks)
+                reaches_pods = not entry.destinations or any(covers(entry.destinations, text) for text in networks)
                 if networks and reaches_pods and not self._by_family[family].of_whole_cluster(networks):
                     return [f"{entry.place}: only the {family} networks of single nodes are known. Connections to the "
                             "pods of any other node, such as a new one, get this source until the next run. Set "
