@@ -6,13 +6,19 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.inside import ClusterAddresses, FoundInside
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.inside import (
+    ClusterAddresses,
+    FoundInside,
+    check_sources,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.inside.networks import NodeNetworks, PodEvidence
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 
 ALL, OWN, PARTNER, POD = "10.244.0.0/16", "10.244.1.0/24", "198.51.100.0/24", "10.244.1.10"
 BRIDGE_CHAIN = "CNI-" + "a" * 24
@@ -149,3 +155,11 @@ def test_damaged_values_are_an_error():
     assert FoundInside.from_kept(found.to_kept()) == found
     with pytest.raises(ValueError, match="kept.inside"):
         FoundInside.from_kept({"inside": {"networks": {"cni": ["ten"]}}})
+
+
+def test_the_node_agent_only_warns_about_a_pod_outside_all_networks():
+    agent = RunContext(RunOptions(), (), ShownNode(), applied_backends={})
+    check_sources("entries[0]", [POD], ClusterAddresses(), agent)
+    assert POD in agent.warnings[0]
+    with pytest.raises(ValueError, match="set pod_networks"):
+        check_sources("entries[0]", [POD], ClusterAddresses(), RunContext(RunOptions(), (), ShownNode()))

@@ -21,6 +21,7 @@ from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.networks.cni_node import ADDRESSES
 from support.networks.own_addresses import SOURCES, address_of, own_addresses
+from support.networks.own_pods import own_pods
 from support.samples.builders import kubernetes_node, running_pod
 
 ALL, PARTNER = "10.244.0.0/16", "198.51.100.0/24"
@@ -124,6 +125,18 @@ def test_a_run_warns_if_it_knows_only_the_networks_of_the_present_nodes(host, tm
     assert "Set pod_networks" in str(runs.write([node_object(1)])["warnings"])
     assert not runs.write([node_object(1)], pod_networks=[ALL]).get("warnings")
     assert not runs.write([node_object(1)], entries=[{**ENTRIES[0], "to": [PARTNER]}]).get("warnings")
+
+
+def test_a_named_pod_outside_all_networks_stops_a_run_whatever_its_entries_select(tmp_path):
+    with own_pods() as site:
+        runs = Runs(site.nodes[1], tmp_path)
+        runs.options.update(entries=[{"from": "billing/*", "to": [PARTNER], "address": "keep"}], check=True)
+        # A rule of the operator exempts the network around the pods.
+        assert not runs.write().get("failed")
+        site.nodes[1].iptables("-t", "nat", "-F", "POSTROUTING")
+        assert "no known network of pods has 10.244.1.2" in runs.write(pod_networks=["10.9.0.0/16"])["msg"]
+        site.end("kube-system/dns-1")
+        assert "no ipv4 network of pods is known" in runs.write()["msg"]
 
 
 def test_multicast_and_broadcast_keep_their_source(tmp_path):
