@@ -31,7 +31,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing import
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import Correction
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.inside import ClusterAddresses
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.versions import KindVersions, ObjectVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
@@ -70,7 +69,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods im
     ClusterPods,
     PodLocation,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import new_record
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import LocalPod
 from ansible_collections.metal.nodenet.plugins.module_utils.pods.selection import SelectedPod
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import _to_json
@@ -183,9 +182,7 @@ def current_formats(folder):
         **ProxyParams.argument_spec(), **CalicoOptions.argument_spec(),
         "layout": {"choices": ["auto", *PROXY_VERSIONS]}}.items()
         if "choices" in spec and name not in RunOptions.table())
-    found[formats.ROLLBACK_SNAPSHOT.name].update(
-        [*keys(new_record({}, (), {}, ClusterAddresses(), {"ADDRESS": True}), ".pods.record"),
-         f"SelectedPod: {' '.join(SelectedPod._fields)}"])
+    found[formats.ROLLBACK_SNAPSHOT.name].add(f"SelectedPod: {' '.join(SelectedPod._fields)}")
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0]
                                                 for one in keys({**KEPT_FIELDS, **WORKLOAD_FIELDS}))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
@@ -229,7 +226,7 @@ def current_formats(folder):
                                                *Neighbour._fields, *FdbEntry._fields, *CurrentSet._fields,
                                                *keys(captured)])
     found[formats.COLLECTED_NODE.name].update(f"{kind.__name__}: {' '.join(kind._fields)}" for kind in (
-        Workloads, Pod, ContainerPort, Policy, Listener, PodSockets, HealthAnswer, FollowerHealth))
+        Workloads, Pod, ContainerPort, Policy, Listener, PodSockets, HealthAnswer, FollowerHealth, LocalPod))
     return {f"{one.name} {one.version}": sorted(found[one.name])
             for one in vars(formats).values() if isinstance(one, formats.Format) and one not in ONLY_READ}
 

@@ -48,4 +48,5 @@ PARTS: tuple[Part[Any], ...] = (
     listeners.POD_SOCKETS,
     health_checks.HEALTH_ANSWERS,
     follower.FOLLOWER,
+    follower.POD_FOLLOWER,
 )

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import contextmanager
 
 import pytest
@@ -29,37 +28,35 @@ NEW_NODE = "198.51.100.12"
 
 @pytest.fixture
 def site(nft_agent):
-    with addressed_node(nft_agent) as addressed:
+    with addressed_node(nft_agent, shows_names=True) as addressed:
+        addressed.start_pod("kube-system/dns", "10.244.1.2")
         yield addressed
 
 
 @contextmanager
-def followed(site, may_read_pods=True, **options):
+def followed(site, **options):
+    """The follower may not read Pods."""
     certificates = site.agent.folder.parent / "pki"
     with cluster_api(site.node, certificates) as api:
         api.replace(list(site.objects.values()))
-        api.errors.update({} if may_read_pods else {"/api/v1/pods": 403})
+        api.errors["/api/v1/pods"] = 403
         write_options(site.agent, certificates, **options)
         with follower(site.agent) as program:
             program.wait_for_update()
             yield api, program
 
 
-def end_pod(site, api, name):
-    site.end_pod(name)
-    api.delete("Pod", *name.split("/"))
-
-
 def test_entries_follow_their_pods_and_the_nodes(site):
     site.write_all()
     with followed(site, sync_period=600) as (api, program):
-        end_pod(site, api, "billing/api")
-        end_pod(site, api, "mail/smtp-0")
-        api.put(site.start_pod("shop/web", BILLING))
+        site.end_pod("billing/api")
+        site.end_pod("mail/smtp-0")
+        site.start_pod("shop/web", BILLING)
         program.wait(lambda: not site.tables() and not site.announcements())
         assert site.seen_as("shop/web") == OWN
-        api.put(site.start_pod("billing/api", "10.244.1.8"), site.start_pod("mail/smtp-0", "10.244.1.26"),
-                cluster_node(2, NEW_NODE))
+        site.start_pod("billing/api", "10.244.1.8")
+        site.start_pod("mail/smtp-0", "10.244.1.26")
+        api.put(cluster_node(2, NEW_NODE))
         program.wait(lambda: site.tables().count(NEW_NODE) == 2 and site.announcements())
         assert site.works()
 
@@ -76,36 +73,13 @@ def test_the_follower_restores_a_table_and_an_announcement(site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("has_named_pods", [True, False])
-def test_without_the_right_to_read_pods_it_makes_the_checks_of_healing(site, has_named_pods):
-    # The controller passes the pods. Otherwise only the node's copy of the export has them.
-    named = {"named_pods": {"billing/*": [["billing/api", "node1", [BILLING], ""]]}} if has_named_pods else {}
-    site.run(egress_nat, entries=[ENTRY], **named)
-    with followed(site, may_read_pods=False, sync_period=0.3) as (api, program):
-        with program.paused():
-            site.node.exec("nft", "delete table ip nodenet")
-        program.wait(site.tables)
-        assert site.seen_as("billing/api") == PARTNER
-        assert "nodenet_follow_floating_ips" in str(site.run(egress_nat, entries=[ENTRY], **named)["warnings"])
-        if has_named_pods:
-            api.put(cluster_node(2, NEW_NODE))
-            program.wait(lambda: NEW_NODE in site.tables())
-        site.end_pod("billing/api")
-        site.start_pod("shop/web", BILLING)
-        program.wait(lambda: site.seen_as("shop/web") == OWN)
-        program.wait_for_update(time.time() + 0.3)
-        log = program.log
-        program.wait_for_update(time.time() + 0.6)
-        assert program.log == log
-
-
-@pytest.mark.slow
 def test_a_mapping_with_an_address_is_announced_only_while_the_node_has_the_pod(site):
     site.run(floating_ip, mappings=[{**MAPPING, "internal": MAIL}])
     with followed(site, sync_period=600) as (api, program):
-        end_pod(site, api, "mail/smtp-0")
+        site.end_pod("mail/smtp-0")
         program.wait(lambda: not site.announcements())
-        api.put(site.start_pod("mail/smtp-0", MAIL), cluster_node(2, NEW_NODE))
+        site.start_pod("mail/smtp-0", MAIL)
+        api.put(cluster_node(2, NEW_NODE))
         program.wait(lambda: site.announcements() and NEW_NODE in site.tables())
         assert site.is_open(25)
 

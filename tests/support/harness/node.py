@@ -15,10 +15,12 @@ import json
 import os
 import re
 import secrets
+import shutil
 import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -67,6 +69,8 @@ class Node:
         #: Options for the first run of ``kube_nat_chains``. Later runs detect them.
         self.options = {"backend": backend, "mode": mode}
         self.name = next(_names)
+        #: Only a task whose entries name pods creates it.
+        self._state_dir = f"{tempfile.gettempdir()}/{self.name}"
         self.open()
 
     def open(self) -> None:
@@ -83,6 +87,7 @@ class Node:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
         _run(["ip", "netns", "del", self.name])
+        shutil.rmtree(self._state_dir, ignore_errors=True)
 
     def pod_followers(self) -> list[int]:
         """Return the processes of ``nodenet.pyz follow --pods`` in the namespace."""
@@ -155,7 +160,7 @@ class Node:
 
         By default, the state directory does not exist, so that tests do not use the one of this machine.
         """
-        arguments.setdefault("state_dir", f"/nonexistent/{self.name}")
+        arguments.setdefault("state_dir", self._state_dir)
         return self.run_module(module, arguments, check, environment, user)
 
     def run_module(self, module: ModuleType, arguments: Mapping[str, Any], check: bool = False,

@@ -15,6 +15,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 
+from support.fakes.kubelet import shown_name
 from support.harness.agent import Agent
 from support.harness.node import Node, Result, node
 from support.networks.tried_site import routed_pod
@@ -35,8 +36,8 @@ def cluster_node(number: int, address: str) -> dict[str, Any]:
 class AddressedNode:
     """The node ``node1``. Its link ``up0`` leads to the router. Without an entry, a pod is masqueraded."""
 
-    def __init__(self, agent: Agent, stack: ExitStack) -> None:
-        self.agent, self.node, self._stack = agent, agent.node, stack
+    def __init__(self, agent: Agent, stack: ExitStack, shows_names: bool) -> None:
+        self.agent, self.node, self._stack, self._shows_names = agent, agent.node, stack, shows_names
         self.router = stack.enter_context(node())
         self.objects = {"node1": cluster_node(1, OWN)}
         self._pods: dict[str, tuple[Node, ExitStack]] = {}
@@ -59,6 +60,8 @@ class AddressedNode:
         """Start a pod that listens on two ports, and return its object."""
         own = self._stack.enter_context(ExitStack())
         pod = own.enter_context(routed_pod(self.node, address))
+        if self._shows_names:
+            own.enter_context(shown_name(pod, name, [address]))
         for port in (25, 8080):
             own.enter_context(pod.listen("0.0.0.0", port))
         self._pods[name], self.objects[name] = (pod, own), running_pod(name, "node1", address)
@@ -117,10 +120,10 @@ class AddressedNode:
 
 
 @contextmanager
-def addressed_node(agent: Agent) -> Iterator[AddressedNode]:
+def addressed_node(agent: Agent, shows_names: bool = False) -> Iterator[AddressedNode]:
     """Yield a node with the pods ``mail/smtp-0`` and ``billing/api``."""
     with ExitStack() as stack:
-        site = AddressedNode(agent, stack)
+        site = AddressedNode(agent, stack, shows_names)
         site.start_pod("mail/smtp-0", MAIL)
         site.start_pod("billing/api", BILLING)
         yield site

@@ -24,7 +24,7 @@ ENTRY = {"from": "pods", "to": "shop/web"}
     ({"to": "fd00::1:80"}, ".to:"), ({"to": None}, ".to:"), ({"works": None}, ".works:"), ({"via": []}, ".via:"),
     ({"masquerade": True}, ": 'masquerade' is not one of the keys"), ({"name": "{{ x }}"}, ".name:"),
     ({"works": False, "reaches": "a/b"}, ": pods to shop/web, reaches: a/b, works: false: a connection that must not"),
-    ({"from": "*/*"}, ".from:"), ({"from": "shop/web-*"}, ".from:"), ({"from": "10.0.0.0/*"}, ".from:"),
+    ({"from": "*/*"}, ".from:"), ({"from": "shop/*-web"}, ".from:"), ({"from": "10.0.0.0/*"}, ".from:"),
     ({"to": "shop/*"}, ".to:"), ({"seen_as": "192.0.2.0/24"}, ".seen_as: '192.0.2.0/24' is not"),
     ({"seen_as": "0.0.0.0"}, ".seen_as: '0.0.0.0' is not"), ({"seen_as": None}, ".seen_as: None is not"),
     ({"seen_as": "keep", "works": False}, ".seen_as: 'keep' contradicts works: false"),

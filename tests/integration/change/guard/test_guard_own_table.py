@@ -43,7 +43,7 @@ def test_a_removed_entry_comes_back_but_not_for_another_pod(site):
     assert (site.tables(), site.announcements()) == ("", [])
     site.end_pod("billing/job")
     site.start_pod("shop/web", "10.244.1.8")
-    assert "announcements" in roll_back(site)["restored"]
+    assert "options of floating_ip with the present pods" in roll_back(site)["restored"]
     assert site.works() and site.seen_as("shop/web") == OWN
     assert site.agent.ok("heal") == ""
     # Healing knows the restored pods.
@@ -67,9 +67,9 @@ def test_the_first_entries_leave_nothing_also_beside_a_felix_that_has_started(si
 @pytest.mark.parametrize(("old", "new", "order"), [(MAPPING, OPEN, ["ipv4 nodenet", "ipv4 nat"]),
                                                    (OPEN, MAPPING, ["ipv4 nat", "ipv4 nodenet"])])
 def test_the_place_that_gets_a_floating_ip_back_is_written_first(site, old, new, order):
-    site.run(floating_ip, mappings=[old])
+    site.run(floating_ip, mappings=[{**old, "internal": MAIL}])
     arm(site)
-    site.run(floating_ip, mappings=[new], guard="run-1")
+    site.run(floating_ip, mappings=[{**new, "internal": MAIL}], guard="run-1")
     assert roll_back(site)["restored"] == order
     assert site.is_open(25) and site.is_open(8080) == (old is OPEN)
 

@@ -129,10 +129,10 @@ def test_a_node_that_has_lost_the_address_is_broken(site):
 
 
 @contextmanager
-def followed(agent, may_read_pods=True):
-    """Yield a node with an egress entry, the API, the follower, and an audit with the Pods of this moment."""
+def followed(agent):
+    """Yield a node with an egress entry and the follower, and an audit with the Pods of this moment."""
     certificates = agent.folder.parent / "pki"
-    with addressed_node(agent) as own, cluster_api(agent.node, certificates) as api:
+    with addressed_node(agent, shows_names=True) as own, cluster_api(agent.node, certificates) as api:
         items = list(own.objects.values())
         named = {"named_pods": selected_pods(ClusterPods.of(items, has_all=True), ["billing/*"])}
         own.run(egress_nat, entries=[ENTRY], **named)
@@ -144,34 +144,22 @@ def followed(agent, may_read_pods=True):
             return alarms(command.unpack(response)["modules"]["egress_nat"])
 
         api.replace(items)
-        api.errors.update({} if may_read_pods else {"/api/v1/pods": 403})
         write_options(agent, certificates, sync_period=600)
         with follower(agent) as program:
             program.wait_for_update()
-            yield own, api, program, audit
+            yield own, audit
 
 
 def test_pods_come_and_go_on_a_followed_node(nft_agent):
-    with followed(nft_agent) as (own, api, program, audit):
+    with followed(nft_agent) as (own, audit):
         for number in range(30, 34):
-            api.put(own.start_pod(f"billing/job-{number}", f"10.244.1.{number}"))
+            own.start_pod(f"billing/job-{number}", f"10.244.1.{number}")
             assert not audit()
             own.end_pod(f"billing/job-{number}")
-            api.delete("Pod", "billing", f"job-{number}")
             assert not audit()
-        api.put(own.start_pod("billing/new", NEW))
-        api.delete("Pod", "billing", "api")
-        program.wait(lambda: NEW in own.tables() and BILLING not in own.tables())
-        assert audit() == {"pod-moved": [BILLING]}
+        own.start_pod("billing/new", NEW)
         own.end_pod("billing/api")
-        assert not audit()
-        own.node.exec("nft", "delete table ip nodenet")
-        assert "missing" in audit()
-
-
-@pytest.mark.slow
-def test_a_follower_that_may_not_read_pods_excuses_nothing(nft_agent):
-    with followed(nft_agent, may_read_pods=False) as (own, _api, _program, audit):
+        assert not audit() and NEW in own.tables() and BILLING not in own.tables()
         own.node.exec("nft", "delete table ip nodenet")
         assert "missing" in audit()
 

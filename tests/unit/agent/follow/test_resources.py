@@ -31,15 +31,14 @@ FIXED = {"external": "192.0.2.25", "internal": "10.244.1.25"}
 
 
 @pytest.mark.parametrize(("module", "entry", "exported", "kinds"), [
-    ("egress_nat", {"from": "billing/*"}, "Node", {"LocalPod", "Node"}),
+    ("egress_nat", {"from": "billing/*"}, "Node", {"Node"}),
     ("egress_nat", {"from": "10.244.0.0/16"}, "IPPool", {"Node", "IPPool"}),
     ("floating_ip", {**FIXED, "outgoing": True}, "Node", {"Node"}),
-    ("floating_ip", {**FIXED, "announce": True}, "IPPool", {"LocalPod"}),
+    ("floating_ip", {**FIXED, "announce": True}, "IPPool", set()),
     ("floating_ip", {**FIXED, "announce": False, "ports": [25]}, "Node", set())])
 def test_entries_need_only_the_objects_that_their_rules_depend_on(tmp_path, module, entry, exported, kinds) -> None:
     path = tmp_path / "cluster.json"
     path.write_text(json.dumps({"kind": exported, "metadata": {"name": "node-1"}}))
     params = {"cluster": str(path), "node_name": "node-1", "entries" if module == "egress_nat" else "mappings": [entry]}
     resources = needed_resources([Configuration(module, params)])
-    assert {resource.kind: resource.field_selector for resource in resources} == {
-        kind: "spec.nodeName=node-1" if kind == "LocalPod" else "" for kind in kinds}
+    assert {resource.kind for resource in resources} == kinds
