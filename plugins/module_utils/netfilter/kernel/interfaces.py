@@ -9,6 +9,7 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import NamedTuple
 
 from ..errors import NetfilterError
@@ -73,7 +74,13 @@ def _addresses() -> Iterator[tuple[str, int, int]]:
         # On a point-to-point link, IFA_ADDRESS is the address of the peer.
         packed = fields.get(_IFA_LOCAL) or fields.get(_IFA_ADDRESS)
         if packed and family in (socket.AF_INET, socket.AF_INET6):
-            yield parse_address(socket.inet_ntop(family, packed)).text, scope, index
+            yield _text_of(family, packed), scope, index
+
+
+# The link of each pod has an address on the node.
+@lru_cache(1024)
+def _text_of(family: int, packed: bytes) -> str:
+    return parse_address(socket.inet_ntop(family, packed)).text
 
 
 def local_routes(broadcast: bool = False) -> list[LocalRoute]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from ipaddress import ip_address, ip_network, summarize_address_range
 
 _COMMENT = re.compile(r' ?comment "[^"]*"')
@@ -22,6 +23,8 @@ _ONE_PORT = re.compile(r":(\d+)-\1(?= |$)")
 #: A comment that has more than Felix's rule id, without that id.
 _REMARK = re.compile(r' comment "(?:cali:[\w-]{16}; |(?!cali:[\w-]{16};"))([^"]*)"')
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
+#: The number of parsed addresses to keep. Each new pod has the rules with those of all other pods spelled again.
+_REMEMBERED = 2048
 
 
 def without_comment(text: str) -> str:
@@ -100,14 +103,16 @@ def address_set(texts: Iterable[str]) -> str:
 
 def networks_in(texts: Iterable[str]) -> list[str]:
     """Return the addresses, networks and ranges of a match as networks."""
-    networks: list[str] = []
-    for text in texts:
-        first, _dash, last = text.partition("-")
-        networks += map(str, summarize_address_range(ip_address(first), ip_address(last)) if last
-                        else [ip_network(text)])
-    return networks
+    return [network for text in texts for network in _networks(text)]
 
 
+@lru_cache(_REMEMBERED)
+def _networks(text: str) -> tuple[str, ...]:
+    first, _dash, last = text.partition("-")
+    return tuple(map(str, summarize_address_range(ip_address(first), ip_address(last)) if last else [ip_network(text)]))
+
+
+@lru_cache(_REMEMBERED)
 def _range(text: str) -> tuple[int, int]:
     first, _dash, last = text.partition("-")
     if last:
@@ -116,6 +121,7 @@ def _range(text: str) -> tuple[int, int]:
     return int(network.network_address), int(network.broadcast_address)
 
 
+@lru_cache(_REMEMBERED)
 def _spell_range(first: int, last: int, bits: int) -> str:
     start = ip_address(first.to_bytes(bits // 8, "big"))
     size = last - first + 1
