@@ -66,24 +66,50 @@ def read_network() -> dict[str, Any]:
         routes, rules = ({family: [message for message in _dump(kernel, kind, number) if message[0] == number]
                           for family, number in _FAMILIES.items()} for kind in (_GET_ROUTE, _GET_RULE))
         hop_messages = _dump(kernel, _GET_NEXT_HOP, 0, _HOP_OBJECT.size)
-        link_messages = [(_LINK.unpack_from(message)[3], _LINK.unpack_from(message)[4],
-                          dict(attributes(message, _LINK.size)))
-                         for message in kernel.dump(_GET_LINK, bytes(_LINK.size))]
-        addresses = kernel.dump(_GET_ADDRESS, bytes(_ADDRESS.size))
-        names = {index: printable_name(fields[_NAME]) for index, _flags, fields in link_messages}
-        links = {names[index]: _link(index, flags, fields, names) for index, flags, fields in link_messages}
+        links = _read_links(kernel)
         filtered = filtered_links(kernel, {link.ifindex for link in links.values() if link.kind == "ifb"})
+    names = {link.ifindex: name for name, link in links.items()}
     for name in (names[index] for index in filtered if index in names):
         links[name] = links[name]._replace(others=(*links[name].others, "the tc filter"))
+    hops = _hop_objects(hop_messages, names)
+    return {"links": links, "rules": {family: list(map(_rule, rules[family])) for family in rules},
+            "routes": {family: list(filter(None, (_route(message, names, hops) for message in messages)))
+                       for family, messages in routes.items() if len(messages) <= MOST_ROUTES}}
+
+
+def read_links() -> dict[str, Link]:
+    """Return only the links, without their filters. Raises ``NetfilterError``."""
+    with _kernel("links") as kernel:
+        return _read_links(kernel)
+
+
+def _read_links(kernel: Netlink) -> dict[str, Link]:
+    messages = [(_LINK.unpack_from(message)[3], _LINK.unpack_from(message)[4], dict(attributes(message, _LINK.size)))
+                for message in kernel.dump(_GET_LINK, bytes(_LINK.size))]
+    addresses = kernel.dump(_GET_ADDRESS, bytes(_ADDRESS.size))
+    names = {index: printable_name(fields[_NAME]) for index, _flags, fields in messages}
+    links = {names[index]: _link(index, flags, fields, names) for index, flags, fields in messages}
     for message in addresses:
         family, length, _flags, _scope, index = _ADDRESS.unpack_from(message)
         fields = dict(attributes(message, _ADDRESS.size))
         if index in names and family in _FAMILIES.values():
             links[names[index]].addresses.append(f"{_address(fields.get(2) or fields[1])}/{length}")
-    hops = _hop_objects(hop_messages, names)
-    return {"links": links, "rules": {family: list(map(_rule, rules[family])) for family in rules},
-            "routes": {family: list(filter(None, (_route(message, names, hops) for message in messages)))
-                       for family, messages in routes.items() if len(messages) <= MOST_ROUTES}}
+    return links
+
+
+def peer_index(link: int | str) -> int:
+    """Return ``Link.peer_index`` of the link with an index or a name; 0 without it. Raises ``NetfilterError``."""
+    with _kernel("links") as kernel:
+        try:
+            index = socket.if_nametoindex(link) if isinstance(link, str) else link
+            message = kernel.request(_GET_LINK, _LINK.pack(0, 0, 0, index, 0, 0))[0]
+        except OSError as error:
+            # The first call gives no number for its error.
+            if error.errno in (errno.ENODEV, None):
+                return 0
+            raise
+    fields = dict(attributes(message, _LINK.size))
+    return _number(fields, _PARENT) if printable_name(_nested(fields, _INFO).get(1, b"")) in PAIRS else 0
 
 
 def read_neighbours() -> Iterator[Neighbour]:

@@ -25,7 +25,8 @@ def place_in_subnet(network: Network, address: str) -> LinkAddress | None:
     wanted = ip_address(address)
     subnets = [(own.network.prefixlen, not link.is_down, LinkAddress(address, name, link.mac, str(own.ip)))
                for name, link in network.links.items() if _has_neighbours(name, link)
-               for own in map(ip_interface, link.addresses) if wanted in own.network and own.network.num_addresses > 1]
+               for own in (ip_interface(text) for text in link.addresses if (":" in text) == (":" in address))
+               if wanted in own.network and own.network.num_addresses > 1]
     return max(subnets, key=lambda subnet: subnet[:2])[2] if subnets else None
 
 

@@ -7,17 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from ...netfilter.diff_entry import DiffEntry, Section
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.announcements import PROXY_NDP, Announcement, add_announcement, delete_announcement
 from ...netfilter.kernel.neighbour_discovery import LinkAddress, tell_neighbours, who_answers
+from ...netfilter.kernel.rtnetlink import read_links
 from ...netfilter.model import FAMILIES, IPV6
 from ...node_state.from_kernel import KernelState
-from ...node_state.parts.announcements import ANNOUNCEMENTS, place_towards
-from ...node_state.parts.network import NETWORK
+from ...node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, place_towards
+from ...node_state.parts.network import NETWORK, Network
 from ...node_state.parts.sysctls import read_sysctl
 from ...node_state.state import NodeState
 from ...runtime_files import read_runtime_file, write_runtime_file
@@ -61,17 +62,26 @@ class AnnouncementPlan:
         self._ending = [announcement for announcement in self._current if announcement not in self._desired]
 
     def _places(self) -> list[LinkAddress]:
-        if not (self._addresses and self._node.has(ANNOUNCEMENTS) and self._node.has(NETWORK)):
+        if not (self._addresses and self._node.has(ANNOUNCEMENTS) and self._network):
             return []
-        return list(filter(None, map(self._place, self._addresses)))
+        return list(filter(None, (self._place(self._network, address) for address in self._addresses)))
+
+    @cached_property
+    def _network(self) -> Network | None:
+        """None if it is unknown. The node agent reads no routes unless it needs them, because a new pod waits."""
+        if self._warn and self._node.is_live and NETWORK.key not in self._node.facts:
+            with suppress(NetfilterError):
+                network = Network(read_links())
+                if all(place_in_subnet(network, address) for address in self._addresses):
+                    return network
+        return self._node.read(NETWORK) if self._node.has(NETWORK) else None
 
     def _give_way(self) -> None:
         if self.beginning and self._node.is_live:
             taken = self._taken()
             self.beginning = [place for place in self.beginning if place.address not in taken]
 
-    def _place(self, address: str) -> LinkAddress | None:
-        network = self._node.read(NETWORK)
+    def _place(self, network: Network, address: str) -> LinkAddress | None:
         own_links = [name for name, link in network.links.items()
                      if any(text.partition("/")[0] == address for text in link.addresses)]
         if own_links:
