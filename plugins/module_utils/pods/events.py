@@ -9,16 +9,14 @@ import ctypes
 import os
 import select
 import socket
-import struct
 from contextlib import suppress
 
 from ..netfilter.kernel.netlink import NETLINK_ROUTE
 from .names import CACHE_FOLDERS, LOG_FOLDER
 
 # Constants of linux/rtnetlink.h and linux/inotify.h.
-_LINKS_AND_ADDRESSES, _RTM_DELLINK = 0x1 | 0x10 | 0x100, 17
-_IN_CLOSE_WRITE, _IN_MOVED_TO, _IN_CREATE = 0x8, 0x80, 0x100
-_MESSAGE_TYPE = struct.Struct("=4xH")
+_LINKS_AND_ADDRESSES = 0x1 | 0x10 | 0x100
+_IN_CLOSE_WRITE, _IN_MOVED_TO, _IN_CREATE, _IN_DELETE = 0x8, 0x80, 0x100, 0x200
 _RECEIVE_BYTES = 1 << 16
 
 
@@ -34,26 +32,22 @@ class PodEvents:
         #: Whether a file in the cache of the CNI causes an event.
         self.watches_cache = self._watch_folders()
 
-    def wait(self) -> bool:
-        """Wait for the next events. Return whether a pod may have ended."""
+    def wait(self) -> None:
+        """Wait for the next events."""
         ready = select.select([number for number in (self._links.fileno(), self._files) if number >= 0], [], [])[0]
         if self._files in ready:
             os.read(self._files, _RECEIVE_BYTES)
         # The first pod of a node creates the folders.
         self.watches_cache = self._watch_folders()
-        types = set()
-        try:
-            with suppress(BlockingIOError):
-                while True:
-                    types.add(_MESSAGE_TYPE.unpack_from(self._links.recv(_RECEIVE_BYTES, socket.MSG_DONTWAIT))[0])
-        except OSError:
-            # The kernel has dropped messages.
-            return True
-        return _RTM_DELLINK in types
+        # This also ends if the kernel has dropped messages.
+        with suppress(OSError):
+            while True:
+                self._links.recv(_RECEIVE_BYTES, socket.MSG_DONTWAIT)
 
     def _watch_folders(self) -> bool:
         def watch(folder: str, mask: int) -> bool:
             return bool(self._libc.inotify_add_watch(self._files, os.fsencode(folder), mask) >= 0)
 
         watch(LOG_FOLDER, _IN_CREATE)
-        return sum(watch(folder, _IN_CLOSE_WRITE | _IN_MOVED_TO) for folder in CACHE_FOLDERS) > 0
+        # Only the end of its file shows that of a pod without a link on the node, such as one with a macvlan.
+        return sum(watch(folder, _IN_CLOSE_WRITE | _IN_MOVED_TO | _IN_DELETE) for folder in CACHE_FOLDERS) > 0

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+import socket
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
@@ -14,6 +15,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.interfaces import global_addresses, namespace_cookie
 from ..netfilter.kernel.namespaces import in_pods, pids_by_namespace, pod_uid
 from ..netfilter.kernel.routes import PAIRS
+from ..netfilter.kernel.rtnetlink import peer_index
 from ..node_state.part import Part
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
@@ -37,6 +39,8 @@ class _Sandbox(NamedTuple):
     addresses: Sequence[str]
     #: Those on ``POD_LINK``; None without that link.
     on_link: Sequence[str] | None
+    #: The index of the other end of ``POD_LINK``; 0 if that is no pair, such as a macvlan.
+    peer: int
     uid: str = ""
     name: PodName = PodName("", "", 0)
 
@@ -59,49 +63,67 @@ class _Sandbox(NamedTuple):
 
 
 class PodReader:
-    """Reads the pods again and again. A pod with a name and an address is read only once."""
+    """Reads the pods again and again. One with a name, an address and a link on the node is read only once.
+
+    That link shows the end of the pod, because the kernel does not use its index again. The inode of a namespace
+    cannot: the next one gets it.
+    """
 
     def __init__(self) -> None:
         self._cache = CniCache()
-        self._complete: dict[int, _Sandbox] = {}
+        self._complete: list[_Sandbox] = []
+        self._uncached: list[_Sandbox] = []
         #: Whether the cache of the CNI had all pods at the last read. It will then also have the next one.
         self.has_all_in_cache = False
 
-    def forget(self) -> None:
-        """Read all pods the next time. Call this whenever one may have ended."""
-        self._complete = {}
+    def read(self, is_quick: bool = False) -> list[LocalPod]:
+        """Return the pods, the newest named one last. Raises ``NetfilterError``.
 
-    def read(self) -> list[LocalPod]:
-        """Return the pods, the newest named one last. Raises ``NetfilterError``."""
+        ``is_quick``: find only those new pods that the cache of the CNI has. That needs no look at each process.
+        """
         try:
-            new = in_pods(bool, _read_sandbox, self._complete)
-            pids = pids_by_namespace() if new else {}
-            sandboxes = [*self._complete.values(), *self._with_names(new, pids)]
+            links = dict(socket.if_nameindex())
+            known = {sandbox.inode: sandbox for sandbox in self._complete if sandbox.peer in links}
+            cached = self._cache.names()
+            paths = [name.path for inode, name in cached.items() if inode not in known] if is_quick else None
+            new = _with_names(in_pods(bool, _read_sandbox, known, paths), cached)
         except OSError as error:
             raise NetfilterError(f"the pods of the node could not be found: {error.strerror or error}") from None
-        self._complete = {sandbox.inode: sandbox for sandbox in sandboxes if sandbox.is_complete}
-        self.has_all_in_cache = bool(sandboxes) and all(sandbox.name.addresses for sandbox in sandboxes)
+        self._complete = [*known.values(), *filter(_needs_no_more_reads, new)]
+        if is_quick:
+            new += [sandbox for sandbox in self._uncached
+                    if sandbox.inode not in cached and (sandbox.peer in links or not sandbox.peer)]
+        self._uncached = [sandbox for sandbox in new if sandbox.inode not in cached and sandbox not in self._complete]
+        sandboxes = [*known.values(), *new]
+        # The others are no pods, such as the containers of Docker, or the CNI is not done with them.
+        pods = [sandbox for sandbox in sandboxes if sandbox.uid or sandbox.name.name]
+        self.has_all_in_cache = bool(pods) and all(sandbox.name.addresses for sandbox in pods)
         if shared := _shared_addresses(sandboxes):
-            sandboxes = _without_abandoned(sandboxes, shared, pids or pids_by_namespace())
+            sandboxes = _without_abandoned(sandboxes, shared, pids_by_namespace())
         return [LocalPod(sandbox.cookie, sandbox.uid or sandbox.name.uid, sandbox.pod_addresses, sandbox.name.name)
                 for sandbox in sorted(sandboxes, key=lambda sandbox: (sandbox.name.created, sandbox.cookie))]
 
-    def _with_names(self, sandboxes: Sequence[_Sandbox], pids: Mapping[int, Sequence[str]]) -> list[_Sandbox]:
-        if not sandboxes:
-            return []
-        # A process of the node can have entered a namespace, and the node itself can be a pod.
-        foreign = ("", pod_uid("self"))
-        uids = {inode: next((uid for uid in map(pod_uid, pids.get(inode, ())) if uid not in foreign), "")
-                for inode in (sandbox.inode for sandbox in sandboxes)}
-        cached = self._cache.names()
-        logged = names_in_logs({uid for inode, uid in uids.items() if uid and inode not in cached})
-        return [sandbox._replace(uid=uids[sandbox.inode],
-                                 name=cached.get(sandbox.inode) or logged.get(uids[sandbox.inode], sandbox.name))
-                for sandbox in sandboxes]
+
+def _with_names(sandboxes: Sequence[_Sandbox], cached: Mapping[int, PodName]) -> list[_Sandbox]:
+    has_all_uids = all(sandbox.inode in cached and cached[sandbox.inode].uid for sandbox in sandboxes)
+    pids = {} if has_all_uids else pids_by_namespace()
+    # A process of the node can have entered a namespace, and the node itself can be a pod.
+    foreign = ("", pod_uid("self"))
+    uids = {inode: next((uid for uid in map(pod_uid, pids.get(inode, ())) if uid not in foreign), "")
+            for inode in (sandbox.inode for sandbox in sandboxes)}
+    logged = names_in_logs({uid for inode, uid in uids.items() if uid and inode not in cached})
+    return [sandbox._replace(uid=uids[sandbox.inode],
+                             name=cached.get(sandbox.inode) or logged.get(uids[sandbox.inode], sandbox.name))
+            for sandbox in sandboxes]
 
 
 def _read_sandbox(namespace: int, addresses: list[str]) -> _Sandbox:
-    return _Sandbox(os.fstat(namespace).st_ino, namespace_cookie(), addresses, global_addresses(POD_LINK))
+    return _Sandbox(os.fstat(namespace).st_ino, namespace_cookie(), addresses, global_addresses(POD_LINK),
+                    peer_index(POD_LINK))
+
+
+def _needs_no_more_reads(sandbox: _Sandbox) -> bool:
+    return bool(sandbox.is_complete and sandbox.peer and peer_index(sandbox.peer))
 
 
 def _shared_addresses(sandboxes: Sequence[_Sandbox]) -> set[str]:

@@ -18,7 +18,7 @@ from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ..netfilter.kernel.programs import node_path
+from ..netfilter.kernel.programs import is_in_pod, node_path
 from ..netfilter.rules.addresses import parse_address
 
 LOG_FOLDER = "/var/log/pods"
@@ -40,6 +40,8 @@ class PodName(NamedTuple):
     created: int
     #: Those that the CNI has given to ``POD_LINK``; none if they are unknown.
     addresses: Sequence[str] = ()
+    #: Where this process finds its network namespace; empty if that is unknown.
+    path: str = ""
 
 
 class _CniResult(NamedTuple):
@@ -80,14 +82,16 @@ class CniCache:
         results = {path: result for path, result in self._results.items() if result}
         addresses = {result.sandbox_id: result.pod.addresses for result in results.values() if result.pod.addresses}
         namespaces, names, ended = os.stat("/proc/self/ns/net").st_dev, {}, set()
+        is_pod = is_in_pod()
         for pod, sandbox_id, namespace_path in (result for result in results.values() if result.namespace_path):
+            path = node_path(namespace_path) if is_pod else namespace_path
             try:
-                mount = os.stat(node_path(namespace_path))
+                mount = os.stat(path)
             except OSError:
                 ended.add(sandbox_id)
                 continue
             if mount.st_dev == namespaces:
-                names[mount.st_ino] = pod._replace(addresses=addresses.get(sandbox_id, ()))
+                names[mount.st_ino] = pod._replace(addresses=addresses.get(sandbox_id, ()), path=path)
         self._results.update({path: None for path, result in results.items() if result.sandbox_id in ended})
         return names
 

@@ -13,7 +13,6 @@ import os
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from typing import Any
 
 # An update imports these late, but the first pod must not wait for that.
@@ -37,6 +36,8 @@ from .systemd import notify
 _SHORTEST_PAUSE, _STARTING_TIME = 0.02, 30.0
 #: Each pause is this part of the time since the event.
 _PAUSE_PART = 0.1
+#: Seconds between a quick read and the one that looks at each process. Most pods have their rules by then.
+_AFTER_QUICK_READ = 1.0
 #: Seconds between two reads without any event.
 _IDLE_PERIOD = 60.0
 _READING = "pods"
@@ -57,8 +58,10 @@ class PodSource:
         self._left: dict[str, tuple[Configuration, Mapping[str, Any]]] = {}
         self._errors: dict[str, str] | None = None
         self._next_read = self._next_collection = 0.0
+        #: When a quick read must be followed by a complete one.
+        self._next_complete_read = math.inf
         # The thread sets these.
-        self._has_event = self._may_have_ended = self._watches_cache = False
+        self._has_event = self._watches_cache = False
         self._event_time = -math.inf
 
     def start(self) -> None:
@@ -73,15 +76,14 @@ class PodSource:
     def _watch(self, events: PodEvents) -> None:
         while True:
             self._watches_cache = events.watches_cache
-            may_have_ended = events.wait()
+            events.wait()
             with self._loop.changed:
                 self._has_event, self._event_time = True, time.monotonic()
-                self._may_have_ended |= may_have_ended
                 self._loop.changed.notify_all()
 
     def seconds_until_due(self) -> float:
         """Return the time until the pods must be read."""
-        return 0 if self._has_event else self._next_read - time.monotonic()
+        return 0 if self._has_event else min(self._next_read, self._next_complete_read) - time.monotonic()
 
     def step(self) -> None:
         """Read the pods if an event, a pause or another run calls for it, and update the rules that have others."""
@@ -113,13 +115,20 @@ class PodSource:
 
     def _pause(self) -> float:
         age = time.monotonic() - self._event_time
-        if not self._configurations or age > _STARTING_TIME or (self._watches_cache and self._reader.has_all_in_cache):
+        if not self._configurations or age > _STARTING_TIME or self._relies_on_cache():
             return _IDLE_PERIOD
         return max(_SHORTEST_PAUSE, age * _PAUSE_PART)
 
+    def _relies_on_cache(self) -> bool:
+        return self._watches_cache and self._reader.has_all_in_cache
+
     def _show_life(self) -> None:
-        with suppress(OSError):
+        try:
             os.utime(runtime_path(PODS_STATUS))
+        except OSError:
+            # The service for pods removes the file when it leaves them to the follower of the cluster.
+            if self._errors is not None:
+                write_runtime_file(PODS_STATUS, {"errors": self._errors})
 
     def _while_waiting(self) -> None:
         self._show_life()
@@ -127,11 +136,11 @@ class PodSource:
         self._loop.give_up_if_stopped()
 
     def _read_pods(self) -> Sequence[LocalPod]:
-        with self._loop.changed:
-            if self._may_have_ended:
-                self._reader.forget()
-            self._has_event = self._may_have_ended = False
-        return self._reader.read() if self._configurations else ()
+        now = time.monotonic()
+        is_quick = self._has_event and self._relies_on_cache() and now < self._next_complete_read
+        self._has_event = False
+        self._next_complete_read = min(self._next_complete_read, now + _AFTER_QUICK_READ) if is_quick else math.inf
+        return self._reader.read(is_quick) if self._configurations else ()
 
     def _read_configurations(self) -> None:
         state_dir = self._loop.state_dir

@@ -57,16 +57,16 @@ def run_in_new_network(action: Callable[[], _Result]) -> _Result:
 
 
 def in_pods(is_wanted: Callable[[str], bool], action: Callable[[int, list[str]], _Result],
-            left_out: Iterable[int] = ()) -> list[_Result]:
+            left_out: Iterable[int] = (), paths: Iterable[str] | None = None) -> list[_Result]:
     """Run an action in each namespace that has a link to this one and a wanted address, and return the results.
 
     The action gets a file descriptor of the namespace, which is closed afterwards, and its wanted addresses.
-    ``left_out``: the inodes of namespaces that are not entered.
+    ``left_out``: the inodes of namespaces that are not entered. ``paths``: look only at these namespaces.
     Raises ``NetfilterError`` and ``OSError``, also if namespaces exist but none can be entered.
     """
     def visit_all(node: int) -> list[_Result]:
         results, errors, entered = [], [], False
-        for namespace in _namespaces(left_out):
+        for namespace in _namespaces(left_out, _all_paths() if paths is None else paths):
             try:
                 _enter(namespace)
             except OSError as error:
@@ -110,11 +110,16 @@ def _enter(namespace: int) -> None:
         raise OSError(ctypes.get_errno(), f"a namespace cannot be entered: {os.strerror(ctypes.get_errno())}")
 
 
-def _namespaces(left_out: Iterable[int]) -> Iterator[int]:
-    """Yield a file descriptor for each network namespace of the machine."""
-    seen = set(left_out)
+def _all_paths() -> list[str]:
+    """Return at least one path for each network namespace of the machine."""
     named = [path for pattern in _NAMED_NAMESPACES for path in glob.glob(node_path(pattern))]
-    for path in (*named, *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdigit())):
+    return [*named, *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdigit())]
+
+
+def _namespaces(left_out: Iterable[int], paths: Iterable[str]) -> Iterator[int]:
+    """Yield one file descriptor for each network namespace."""
+    seen = set(left_out)
+    for path in paths:
         try:
             if os.stat(path).st_ino not in seen:
                 with open(path, "rb", buffering=0) as file:
