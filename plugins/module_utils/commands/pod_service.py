@@ -24,8 +24,9 @@ from ..state_dir import LOG, StateDir
 from .node_agent import install
 
 #: Only the program gets SIGTERM, so that a command that writes rules can finish. A tool that hangs is ended first.
+#: The weight lets it overtake the container runtime on a busy node.
 _PROPERTIES = ("Description=Let floating IPs and egress entries follow the pods of this node", "Restart=on-failure",
-               "RestartSec=2", "KillMode=mixed", "WatchdogSec=120", "OOMScoreAdjust=-900")
+               "RestartSec=2", "KillMode=mixed", "WatchdogSec=120", "OOMScoreAdjust=-900", "CPUWeight=1000")
 #: Seconds to wait for the first update of the service, and for its end.
 _START_TIME, _END_TIME = 30.0, 3.0
 _RETRY_SECONDS = 0.02

@@ -14,10 +14,10 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from ...netfilter.kernel import tool_limit
-from ...reconcile.owner import is_followed_node
-from ...runtime_files import FOLLOW_PODS, FOLLOW_STARTS, read_runtime_file, running, write_runtime_file
+from ...runtime_files import FOLLOW_PODS, FOLLOW_STARTS, is_running, read_runtime_file, running, write_runtime_file
 from ...state_dir import FOLLOW, StateDir
 from ..commit_confirm.guard import is_unfinished
 from ..pod_entries import needs_follower
@@ -31,6 +31,8 @@ _LONGEST_WAIT = 1.0
 _SWITCH_INTERVAL = 0.0002
 #: The legacy tools copy a whole table several times. With huge pages (glibc 2.35), they have far fewer page faults.
 _TOOL_TUNABLES = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"
+#: On a busy node, the rules of a pod must still come before its first process.
+_POD_NICENESS = -10
 
 
 def follow(state_dir: StateDir, log: Log) -> None:
@@ -49,19 +51,21 @@ def follow(state_dir: StateDir, log: Log) -> None:
 
 
 def follow_pods(state_dir: StateDir, log: Log) -> None:
-    """Follow only the pods, until no entry names one, or the role ``follow`` is installed."""
+    """Follow only the pods, until no entry names one, or the follower of the cluster runs."""
+    with suppress(OSError):
+        os.setpriority(os.PRIO_PROCESS, 0, _POD_NICENESS)
     loop = Loop(state_dir, log)
     source = PodSource(loop, lambda _configuration: None)
 
     def is_needed() -> bool:
         # A rollback can bring the entries back.
-        return not is_followed_node(state_dir) and (source.has_entries or is_unfinished(state_dir))
+        return not is_running(FOLLOW) and (source.has_entries or is_unfinished(state_dir))
 
     with running(FOLLOW_PODS):
         is_replaced = _run(loop, [source], is_needed)
     # A run that has just added an entry may have seen this process, and so has started none.
     if not loop.stopped.is_set() and (is_replaced or needs_follower(state_dir)) and os.path.exists(sys.argv[0]) and (
-            not is_followed_node(state_dir)):
+            not is_running(FOLLOW)):
         os.execv(sys.executable, [sys.executable, *sys.argv])
 
 
