@@ -26,6 +26,7 @@ from ..system.system_change import AGENT
 from ..system.unit_texts import FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
 from ..system.units import SystemdUnits, service_manager
 from . import node_agent
+from .pod_service import follow_pods_if_needed
 from .stored_services import forget_services
 
 #: The timer comes first: it could start its service again.
@@ -71,6 +72,8 @@ def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -
     elif options.state == "without_follow":
         SystemdUnits(options.unit_dir, changes).remove([FOLLOW_SERVICE])
         _remove_credentials(os.path.join(options.state_dir, FOLLOW), changes)
+        if not options.check_mode:
+            follow_pods_if_needed(options.state_dir, warn)
     elif units and options.state == "stopped":
         for name in units.installed([*_HEALING, FOLLOW_SERVICE]):
             units.stop(name)
