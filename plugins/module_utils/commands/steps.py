@@ -73,8 +73,7 @@ def main() -> None:
         run.find_cut_bridges(steps)
     if not (module.check_mode or run.checked):
         _follow_pods(steps, run.results)
-    if selection and (warnings := unmanaged_warnings(selection["without_input"], selection["state_dir"])):
-        next(iter(run.results.values())).setdefault(WARNINGS, []).extend(warnings)
+    _warn_about_unmanaged(selection, run.results)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
@@ -110,6 +109,11 @@ def _is_kept_by_proxy(steps: Sequence[_Step], selection: Mapping[str, Any]) -> b
     with suppress(NetfilterError):
         return selection["asks_for_proxy"] and is_kept_by_proxy(steps, StateDir(selection["state_dir"]))
     return False
+
+
+def _warn_about_unmanaged(selection: Mapping[str, Any] | None, results: Mapping[str, _Result]) -> None:
+    if selection and (warnings := unmanaged_warnings(selection["without_input"], selection["state_dir"])):
+        next(iter(results.values())).setdefault(WARNINGS, []).extend(warnings)
 
 
 def _follow_pods(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:

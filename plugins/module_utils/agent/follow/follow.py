@@ -17,6 +17,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from ...netfilter.kernel import tool_limit
+from ...netfilter.kernel.process import start_again
 from ...runtime_files import FOLLOW_PODS, FOLLOW_STARTS, is_running, read_runtime_file, running, write_runtime_file
 from ...state_dir import FOLLOW, StateDir
 from ..commit_confirm.guard import is_unfinished
@@ -66,7 +67,7 @@ def follow_pods(state_dir: StateDir, log: Log) -> None:
     # A run that has just added an entry may have seen this process, and so has started none.
     if not loop.stopped.is_set() and (is_replaced or needs_follower(state_dir)) and os.path.exists(sys.argv[0]) and (
             not is_running(FOLLOW)):
-        os.execv(sys.executable, [sys.executable, *sys.argv])
+        start_again()
 
 
 def _run(loop: Loop, sources: Sequence[EventSource], is_needed: Callable[[], bool]) -> bool:

@@ -11,6 +11,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
@@ -118,6 +119,11 @@ def start_detached(argv: Sequence[str], log: str) -> None:
                              env=dict(os.environ, LC_ALL="C", PATH=search_path()), start_new_session=True)
     except OSError as error:
         raise ToolError(f"{argv[0]} could not be started: {error}", argv) from None
+
+
+def start_again() -> NoReturn:
+    """Replace this Python program by a new start of its command line."""
+    os.execv(sys.executable, [sys.executable, *sys.argv])
 
 
 def run_detached(action: Callable[[], None], seconds: float, kept: Collection[int]) -> None:

@@ -10,7 +10,7 @@ import json
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 from support.fakes.programs import running
-from support.networks.addressed_node import BILLING, ENTRY, MAPPING, OWN, PARTNER, addressed_node
+from support.networks.addressed_node import BILLING, ENTRY, MAIL, MAPPING, OWN, PARTNER, addressed_node
 
 OPEN = {key: value for key, value in MAPPING.items() if key != "ports"}
 
