@@ -50,6 +50,11 @@ class _Sandbox(NamedTuple):
         return bool(self.name.addresses or (self.name.name and self.uid and self.on_link))
 
     @property
+    def cached_name(self) -> PodName | None:
+        """What the cache of the CNI had for it."""
+        return self.name if self.name.path else None
+
+    @property
     def pod_addresses(self) -> Sequence[str]:
         """Those that the CNI has given it. A privileged pod can add any other, also that of another pod."""
         if not (self.uid or self.name.name):
@@ -82,9 +87,9 @@ class PodReader:
         ``is_quick``: find only those new pods that the cache of the CNI has. That needs no look at each process.
         """
         try:
-            links = dict(socket.if_nameindex())
-            known = {sandbox.inode: sandbox for sandbox in self._complete if sandbox.peer in links}
-            cached = self._cache.names()
+            links, cached = dict(socket.if_nameindex()), self._cache.names()
+            known = {sandbox.inode: sandbox for sandbox in self._complete
+                     if sandbox.peer in links and cached.get(sandbox.inode) == sandbox.cached_name}
             paths = [name.path for inode, name in cached.items() if inode not in known] if is_quick else None
             new = _with_names(in_pods(bool, _read_sandbox, known, paths), cached)
         except OSError as error:
