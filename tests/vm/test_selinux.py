@@ -20,7 +20,8 @@ from support.harness.fleet import TOP
 
 pytestmark = pytest.mark.timeout(4000)
 GUEST = TOP / "tests/vm/selinux"
-CHECKS = ["timer after a first write", "timer after a change", "healing", "reboot", "follower", "a tool keeps the lock"]
+CHECKS = ["timer after a first write", "timer after a change", "healing", "pods", "reboot", "pods after the reboot",
+          "follower", "pods with the follower", "a tool keeps the lock"]
 
 
 def write_guest_files(folder: Path) -> None:
@@ -33,6 +34,7 @@ def write_guest_files(folder: Path) -> None:
     (folder / "ansible/__init__.py").touch()
     shutil.copy(GUEST / "guest.py", folder)
     shutil.copy(cluster_api.__file__, folder)
+    shutil.copy(TOP / "tests/support/fakes/systemd_pod.sh", folder)
     cluster_api.create_certificates(folder / "pki")
     unit = Template((TOP / "roles/follow/templates/nodenet-follow.service.j2").read_text()).render(
         follow_python="", follow_new_agent={"launcher": UNIT_LAUNCHER}, follow_state_dir="/var/lib/nodenet",

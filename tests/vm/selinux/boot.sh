@@ -26,7 +26,7 @@ install_system() {
     dpkg -x "$work"/busybox-static*.deb "$kernel"
     dpkg --fsys-tarfile "$work"/linux-image*.deb | tar -x -C "$kernel" --wildcards './boot/*' './lib/modules/*/modules.*' \
         '*/kernel/net/*' '*/kernel/lib/*' '*/kernel/crypto/*' '*/kernel/fs/ext4/*' '*/kernel/fs/jbd2/*' \
-        '*/kernel/fs/mbcache*' '*/drivers/virtio/*' '*/virtio_blk*'
+        '*/kernel/fs/mbcache*' '*/drivers/virtio/*' '*/virtio_blk*' '*/drivers/net/veth*'
     depmod -b "$kernel" "$(ls "$kernel/lib/modules")"
     cp -a "$kernel/lib/modules" "$root/usr/lib/"
     dpkg -x "$work"/selinux-policy-default*.deb "$root"
@@ -75,10 +75,11 @@ ExecStart=/bin/bash -c 'exec /usr/bin/python3 -u /usr/lib/nodenet-test/guest.py 
 UNIT
     cat >"$units/k3s.service" <<'UNIT'
 [Unit]
-Description=Note the rules that k3s would find at its start
+Description=Note the rules and the service that k3s would find at its start
 [Service]
 Type=oneshot
 ExecStart=/bin/sh -c '{ iptables-save; ipset save; nft list ruleset; } 2>&1 | cat >/run/rules-at-start'
+ExecStart=/bin/sh -c 'systemctl is-active nodenet-pods 2>&1 | cat >/run/pod-service-at-start'
 UNIT
     mkdir -p "$units/multi-user.target.wants" "$root/etc/systemd/system.conf.d"
     ln -sf ../test.service ../k3s.service "$units/multi-user.target.wants"
@@ -96,9 +97,11 @@ UNIT
 mkdir -p "$cache"
 (
     flock --timeout 1800 9
-    if [ ! -e "$cache/complete" ]; then
+    # Raise the number with each change of install_system.
+    if [ ! -e "$cache/complete-2" ]; then
+        rm -f "$cache"/complete*
         install_system
-        touch "$cache/complete"
+        touch "$cache/complete-2"
     fi
     build_initrd
     install_files

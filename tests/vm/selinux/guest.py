@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Runs at each boot of the guest of ``boot.sh``. It prints a line for each check that has passed.
 
-The first boot tries the guard and healing, and ends with an armed guard. The second one checks what the boot has
-restored, tries the follower and the lock, and switches the guest off. The file ``mode`` has the mode of kube-proxy.
+The first boot tries the guard, healing and the service for pods, and ends with an armed guard. The second one checks
+what the boot has restored, tries the follower and the lock, and switches the guest off. The file ``mode`` has the mode
+of kube-proxy.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ STATE = Path("/var/lib/nodenet")
 UNITS = Path("/etc/systemd/system")
 REBOOTED = Path("/root/rebooted")
 OLD, NEW, POOL = "203.0.113.5", "203.0.113.66", "10.244.0.0/16"
+POD = "10.245.0.25"
 WAIT_SECONDS = 400
 
 
@@ -152,6 +154,24 @@ def check_guard_and_healing(mode: str) -> None:
     with_agent("_persist_rules", heal=False)
 
 
+def follow_pod(source: str) -> None:
+    """Start and end a pod whose name only this source has, and wait for its egress entry each time."""
+    shell(f"sh {FILES}/systemd_pod.sh {source} billing job {POD}")
+    wait_until(lambda: POD in shell("nft list ruleset 2>/dev/null"), f"the pod has its rule from the {source}")
+    shell(f"sh {FILES}/systemd_pod.sh end billing job")
+    wait_until(lambda: POD not in shell("nft list ruleset 2>/dev/null"), "the rule has ended with the pod")
+
+
+def check_pods(mode: str) -> None:
+    Path("/var/log/pods").mkdir()
+    module("egress_nat", entries=[{"from": "billing/*", "to": ["192.0.2.0/24"], "address": "keep"}],
+           pod_networks=["10.245.0.0/16"], families=["ipv4"], node_name="node1", remember=True)
+    follow_pod("logs")
+    shell("systemctl kill --signal=KILL nodenet-pods")
+    follow_pod("cache")
+    passed(mode, "pods")
+
+
 def check_follower(mode: str) -> None:
     from cluster_api import HOST, PORT, ClusterApi, serve
 
@@ -166,6 +186,10 @@ def check_follower(mode: str) -> None:
     api.replace(objects(NEW))
     wait_until(lambda: addresses() == {NEW, POOL}, "the follower writes the new endpoints")
     passed(mode, "follower")
+    wait_until(lambda: not shell("systemctl list-units --no-legend nodenet-pods.service"), "the service for pods ends")
+    follow_pod("logs")
+    follow_pod("cache")
+    passed(mode, "pods with the follower")
     shell("systemctl stop nodenet-follow")
 
 
@@ -201,6 +225,9 @@ def check_boot(mode: str) -> None:
     assert addresses(Path("/run/rules-at-start").read_text()) == {OLD, POOL}
     assert not (STATE / "guard/armed.json").exists()
     passed(mode, "reboot")
+    assert Path("/run/pod-service-at-start").read_text() == "active\n"
+    follow_pod("cache")
+    passed(mode, "pods after the reboot")
 
 
 def main() -> None:
@@ -214,6 +241,7 @@ def main() -> None:
         shell("systemctl poweroff --force --force")
     else:
         check_guard_and_healing(mode)
+        check_pods(mode)
         with_agent("commit_guard", state="armed", run_id="reboot", timeout=3600)
         apply(mode, NEW, guard="reboot")
         REBOOTED.touch()
