@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import socket
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from ..netfilter.errors import NetfilterError
@@ -87,19 +87,9 @@ class PodReader:
         ``is_quick``: find only those new pods that the cache of the CNI has. That needs no look at each process.
         """
         try:
-            links, cached = dict(socket.if_nameindex()), self._cache.names()
-            known = {sandbox.inode: sandbox for sandbox in self._complete
-                     if sandbox.peer in links and cached.get(sandbox.inode) == sandbox.cached_name}
-            paths = [name.path for inode, name in cached.items() if inode not in known] if is_quick else None
-            new = _with_names(in_pods(bool, _read_sandbox, known, paths), cached)
+            sandboxes = self._find(is_quick)
         except OSError as error:
             raise NetfilterError(f"the pods of the node could not be found: {error.strerror or error}") from None
-        self._complete = [*known.values(), *filter(_needs_no_more_reads, new)]
-        if is_quick:
-            new += [sandbox for sandbox in self._uncached
-                    if sandbox.inode not in cached and (sandbox.peer in links or not sandbox.peer)]
-        self._uncached = [sandbox for sandbox in new if sandbox.inode not in cached and sandbox not in self._complete]
-        sandboxes = [*known.values(), *new]
         # The others are no pods, such as the containers of Docker, or the CNI is not done with them.
         pods = [sandbox for sandbox in sandboxes if sandbox.uid or sandbox.name.name]
         self.has_all_in_cache = bool(pods) and all(sandbox.name.addresses for sandbox in pods)
@@ -107,6 +97,23 @@ class PodReader:
             sandboxes = _without_abandoned(sandboxes, shared, pids_by_namespace())
         return [LocalPod(sandbox.cookie, sandbox.uid or sandbox.name.uid, sandbox.pod_addresses, sandbox.name.name)
                 for sandbox in sorted(sandboxes, key=lambda sandbox: (sandbox.name.created, sandbox.cookie))]
+
+    def _find(self, is_quick: bool) -> list[_Sandbox]:
+        links, cached = dict(socket.if_nameindex()), self._cache.names()
+        known = {sandbox.inode: sandbox for sandbox in self._complete
+                 if sandbox.peer in links and cached.get(sandbox.inode) == sandbox.cached_name}
+        paths = [name.path for inode, name in cached.items() if inode not in known] if is_quick else None
+        new = _with_names(in_pods(bool, _read_sandbox, known, paths), cached)
+        self._complete = [*known.values(), *filter(_needs_no_more_reads, new)]
+        if is_quick:
+            new += self._still_uncached(links, cached)
+        self._uncached = [sandbox for sandbox in new if sandbox.inode not in cached and sandbox not in self._complete]
+        return [*known.values(), *new]
+
+    def _still_uncached(self, links: Collection[int], cached: Collection[int]) -> list[_Sandbox]:
+        """Return the sandboxes that only a complete read finds, as the last one has found them."""
+        return [sandbox for sandbox in self._uncached
+                if sandbox.inode not in cached and (sandbox.peer in links or not sandbox.peer)]
 
 
 def _with_names(sandboxes: Sequence[_Sandbox], cached: Mapping[int, PodName]) -> list[_Sandbox]:
