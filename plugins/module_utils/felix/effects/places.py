@@ -37,7 +37,6 @@ from ...trace.model.packets import Observer
 from ...trace.model.ranges import Ranges, intersect, union
 from ...trace.model.values import network_ranges
 from .. import names
-from ..address_names import rules_of_chain
 from .exceptions import ExceptionRule, ExceptionSearch, is_exception
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections
 from .joint_traces import JointTraces
@@ -98,8 +97,8 @@ class JumpPlaces:
             chain = _ParentChain(traced, self._table, jump, foreign, connections)
             exceptions = partial(
                 ExceptionSearch(traced, self._table, _masqueraded(self._entries), connections).among, foreign)
-            has_rules = any(rules_of_chain(self._rules, self._name, target_of(rule))
-                            for rule in rules_of_chain(self._rules, self._name, shared.name))
+            chains = self._rules.iptables[self._table].chains
+            has_rules = any(chains.get(target_of(rule)) for rule in chains.get(shared.name, ()))
             if not traced.links.to_hosts or traced.rules.gaps or (has_rules and not chain.is_traced(default)):
                 return jump
             best = default

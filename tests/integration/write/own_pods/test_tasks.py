@@ -133,3 +133,13 @@ def test_the_folder_of_the_logs_names_a_pod_without_the_cache(site, tmp_path, ui
         pods = site.nodes[1].exec("sh", "-c", script, str(pause.pid), sys.executable, "-c",
                                   f"import sys; sys.path = {sys.path!r}{_READER}", uid)
     assert pods.strip() == str([(MAIL, "10.244.1.25")])
+
+
+@pytest.mark.parametrize("keys", [{}, {"ports": [25]}], ids=["all ports", "one port"])
+def test_the_rule_that_the_cni_appends_for_a_new_pod_is_no_change(site, keys):
+    node, options = site.nodes[1], {"module": floating_ip, "mappings": [{**MAPPING, **keys}]}
+    assert node.module(**options)["changed"]
+    site.start("hr/payroll", 1, 30)
+    node.iptables("-t", "nat", "-A", "POSTROUTING", "-s", "10.244.1.30", "-j", "MASQUERADE")
+    result = node.module(**options)
+    assert not result.get("failed") and not result["changed"], result
