@@ -15,6 +15,7 @@ from ...netfilter.kernel.interfaces import local_addresses
 from ...netfilter.model import FAMILIES
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
+from ...pods.local import LOCAL_PODS
 from ...sender.attempts import family_in
 from ...sender.limits import NetworkAddresses, is_forbidden
 from ...sender.pods import Source, find_pods
@@ -95,11 +96,14 @@ class NodeClients:
         uplinks = {name for routes in network.routes.values() for route in routes if route.network in _EVERYWHERE
                    for name in route.interfaces}
 
+        # Without an export, only its name shows that something on a bridge is a pod.
+        named = {address for pod in self._node.read(LOCAL_PODS) if pod.name for address in pod.addresses}
+
         def is_pod(address: str) -> bool:
             ranges, family = network_ranges(address), family_in(address)
             if intersect(ranges, routed[family]):
                 return True
-            if address not in known or is_forbidden(address):
+            if not (address in known or address in named) or is_forbidden(address):
                 return False
             route = routing[family].route_to(ranges)
             return bool(route.interfaces) and not route.gateway and uplinks.isdisjoint(route.interfaces)
