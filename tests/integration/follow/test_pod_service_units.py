@@ -174,7 +174,8 @@ def test_check_mode_starts_nothing_and_the_service_ends_with_the_last_entry(site
     assert changed(site.play()) == {"node1": 0}
     site.play(calico_nat_floating_ip_mappings=[])
     assert site.property_of(PODS, "MainPID") == process != "0"
-    site.play(calico_nat_floating_ip_mappings=[], node_egress=[], nodenet_accept=["all"])
+    site.end_pod("billing/job")
+    site.play(calico_nat_floating_ip_mappings=[], node_egress=[])
     wait_until(lambda: not site.has_pod_service(), "the service has ended", 10)
     site.boot()
     assert not site.has_pod_service()
