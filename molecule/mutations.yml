@@ -265,8 +265,8 @@
 - what: Changes of the cluster are ignored after the first update
   scenario: follow
   file: plugins/module_utils/agent/follow/updater.py
-  old: "if not compare and self._input == new_input:"
-  new: "if not compare and self._input:"
+  old: "if not compare and pods is None and self._input == new_input:"
+  new: "if not compare and pods is None and self._input:"
 - what: systemd does not start the killed program again
   scenario: follow
   file: roles/follow/templates/nodenet-follow.service.j2
