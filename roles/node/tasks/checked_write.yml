@@ -33,3 +33,11 @@
 - name: Confirm the change and stop the rollback timer
   metal.nodenet._change_step:
     step: confirm
+  when: not fleet_turn.confirms_last
+
+# If the controller is lost now, this node rolls back, and leaves the address to the confirmed one.
+- name: Confirm a node whose floating IP has moved to another one
+  metal.nodenet._change_step:
+    step: confirm
+  when: fleet_turn.confirms_last
+  run_once: "{{ not fleet_verdict.has_moves }}"  # noqa: run-once[task]

@@ -111,7 +111,7 @@ def _may_try(record: HostRecord, settings: HostSettings) -> bool:
 
 def _write_tasks(hosts: _Hosts) -> str:
     """Return the name of the shortest file of tasks that has the checks of all hosts."""
-    if any(_may_try(record, settings) for record, settings in hosts.values()):
+    if any(_may_try(record, settings) for record, settings in hosts.values()) or ReviewStore.read().verdict_notes.moves:
         return "checked_write"
     has_probes = any(settings.window.probes or settings.window.probe_tasks for _record, settings in hosts.values())
     return "probed_write" if has_probes else "write"
