@@ -55,9 +55,16 @@ options:
         description:
           - The new source, or V(keep) for the pod's own address. The receiver of such a connection needs a route to
             the pod.
-          - Each node that has such pods must have the address. The module does not add it.
+          - Each node that has such pods must have the address, or announce it. The module does not add it.
         type: str
         required: true
+      announce:
+        description:
+          - The node answers ARP or neighbour discovery for the address, also while it has no such pod. It does not get
+            the address, so neither its programs nor its node ports can be reached there.
+          - Give each host its own address. The module refuses one for which another machine already answers.
+        type: bool
+        version_added: 0.15.0
   pod_networks:
     description:
       - Networks of pods besides those that O(cluster) and the rules of Felix, kube-proxy and the CNI show. Connections
@@ -86,6 +93,7 @@ EXAMPLES = r"""
     entries:
       - from: 10.244.8.0/24
         address: "{{ egress_address }}"
+        announce: true
     pod_networks: [10.244.0.0/16]
 
 - name: Remove all rules of this module

@@ -18,7 +18,7 @@ from ..reconcile.result import RunResult
 from ..reconcile.run import desired_texts
 from ..reconcile.states import ModuleOptions
 from .last_applied import Configuration
-from .own_entries import has_pod_names, without_named_pods
+from .own_entries import needs_service, without_named_pods
 from .pod_entries import has_pod_follower, names_pods
 
 _Module = ModuleDefinition[ModuleOptions]
@@ -30,7 +30,7 @@ def with_hashes(result: RunResult, module: _Module, detection: Detection[ModuleO
     params, objects = detection.params, detection.objects
     if module.has_services or not params.INPUTS or params.state != "present":
         return result
-    if result.changed and has_pod_names(params.to_params()) and context.node.is_live:
+    if result.changed and needs_service(params.to_params()) and context.node.is_live:
         result = result._replace(starts_pod_service=not has_pod_follower())
     if not result.named_pods:
         return result._replace(desired_sha256=_digest(

@@ -36,6 +36,11 @@ def has_pod_names(params: Mapping[str, Any]) -> bool:
     return bool(pod_selectors(params["entries"]))
 
 
+def needs_service(params: Mapping[str, Any]) -> bool:
+    """Return whether entries name pods, or announce addresses."""
+    return has_pod_names(params) or _has_key(params, "announce") or _has_key(params, "announce", "entries")
+
+
 def without_named_pods(options: ModuleOptions) -> ModuleOptions:
     """Return the options without the mappings and egress entries that name their pods."""
     from ..pods.selection import names_pods
@@ -46,5 +51,5 @@ def without_named_pods(options: ModuleOptions) -> ModuleOptions:
                                   if getattr(options, name, None)})
 
 
-def _has_key(params: Mapping[str, Any], key: str) -> bool:
-    return any(as_flag(mapping.get(key)) for mapping in mappings_among(params.get("mappings")))
+def _has_key(params: Mapping[str, Any], key: str, option: str = "mappings") -> bool:
+    return any(as_flag(mapping.get(key)) for mapping in mappings_among(params.get(option)))

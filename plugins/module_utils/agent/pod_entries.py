@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE
 from ..pods.records import read_pod_record
+from ..reconcile.announced_addresses import noted_addresses
 from ..reconcile.owner import is_followed_node
 from ..runtime_files import FOLLOW_PODS, UNSTORED, is_running, read_runtime_file, write_runtime_file
 from ..state_dir import FOLLOW, StateDir
@@ -67,9 +68,14 @@ def pod_configurations(state_dir: StateDir) -> list[Configuration]:
 
 
 def needs_follower(state_dir: StateDir) -> bool:
-    """Return whether rules must change as soon as a pod comes or goes. Raises ``StateError``."""
-    return any(names_pods(configuration) or read_pod_record(configuration.module).get("held")
-               for configuration in pod_configurations(state_dir))
+    """Return whether rules must follow pods, or neighbours must be kept informed. Raises ``StateError``."""
+    return announces_addresses() or any(names_pods(configuration) or read_pod_record(configuration.module).get("held")
+                                        for configuration in pod_configurations(state_dir))
+
+
+def announces_addresses() -> bool:
+    """Return whether a write since the last boot has left addresses to announce."""
+    return any(map(noted_addresses, POD_MODULES))
 
 
 def has_pod_follower() -> bool:

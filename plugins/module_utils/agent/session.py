@@ -18,6 +18,7 @@ from ..netfilter.kernel.programs import describe
 from ..netfilter.nftables.own_table import PREFIXES
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..pods.records import read_pod_record, write_bindings, write_pod_record
+from ..reconcile.announced_addresses import ANNOUNCED, note_addresses
 from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
@@ -390,10 +391,12 @@ class _Session:
             record_entries(stored.module, detection.record(), stored.params is not None)
 
     def _record_pods(self) -> None:
-        """Remove the runtime files about pods that the run has made obsolete."""
+        """Bring the runtime files about pods and announcements up to date."""
         module, options = self._module.name, self._options
         if options.remember:
             write_unstored(self._state_dir, Configuration(module, None))
+        # A run without changes has not written the note.
+        note_addresses(module, (self._configuration.markers or {}).get(ANNOUNCED, ()), self._context.families())
         if options.state == "absent":
             write_pod_record(module, {})
             # A rollback needs the bindings of earlier entries.

@@ -37,7 +37,7 @@ ONLY_ROUTED = Code(
     "nobody answers for a floating IP in the node's subnet, but a route or a connection shows that it is routed",
     "If hosts of that subnet must reach it directly, set announce: true in its mapping")
 CONTESTED = Code(
-    "floating-ip-contested", BROKEN, "the node announces a floating IP, and another machine answers for it as well",
+    "floating-ip-contested", BROKEN, "the node announces an address, and another machine answers for it as well",
     "Take the address from the machine with that MAC. If it is the old node of the pod, review and write there")
 #: In a larger cluster, about this many nodes ask for the addresses of the others. Each question is a broadcast.
 _ASKING_NODES = 20
@@ -104,7 +104,7 @@ def _findings(answer: LinkAnswer) -> Iterator[Finding]:
         yield NOT_DIAGNOSED.finding(answer.error, subject)
     elif answer.will_announce and answer.others:
         macs = ", ".join(answer.others)
-        yield CONTESTED.finding(f"{macs} also answers for the floating IP on {answer.link}", subject)
+        yield CONTESTED.finding(f"{macs} also answers for the address on {answer.link}", subject)
     elif not answer.will_announce and answer.others == []:
         yield (ONLY_ROUTED if answer.is_routed else UNANSWERED).finding(
             f"the floating IP needs a route to this node: {answer.silence}", subject)

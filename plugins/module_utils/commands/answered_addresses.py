@@ -11,7 +11,7 @@ from ..cluster.input import cluster_objects
 from ..felix.floating_ips.objects import named_mappings
 from ..felix.options import FloatingIPOptions
 from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.own_table import announced_in
+from ..netfilter.nftables.own_table import EGRESS_MODULE, announced_in, part_of
 from ..node_state.state import NodeState
 from ..own_table.link_answers import LinkAnswer, announced_now, ask_links, with_old_nodes
 from ..reconcile.context import RunContext
@@ -28,21 +28,23 @@ def answers_for_verdict(planned: NodeState, floating_ips: Iterable[str],
 
     ``options``: None if the run leaves the floating IPs as they are.
     """
+    tables = list(map(planned.own_table, planned.families()))
+    desired = {address for table in tables for address in announced_in(table)}
     if options is None:
-        return ask_links(planned, floating_ips, announced_now(planned))
-    desired = {address for family in planned.families() for address in announced_in(planned.own_table(family))}
+        of_egress = {address for table in tables for address in announced_in(part_of(table, EGRESS_MODULE))}
+        return ask_links(planned, floating_ips, of_egress | (desired & announced_now(planned)))
     return _with_moved_pods(planned, ask_links(planned, floating_ips, desired), options)
 
 
-def refuse_answered(options: ModuleOptions, context: RunContext) -> None:
+def refuse_answered(options: ModuleOptions, plans: Sequence[object], context: RunContext) -> None:
     """Raise ``NetfilterError`` if a user's task must not begin to announce an address.
 
     A task does not know what it does on other nodes. If the pod of a mapping has come here from the Node that answers,
     that Node serves nobody, so this is only a warning.
     """
-    addresses = [place.address for plan in context.companion_plans if isinstance(plan, OwnTablePlan)
+    addresses = [place.address for plan in plans if isinstance(plan, OwnTablePlan)
                  for place in plan.announcements.beginning]
-    if not (addresses and context.node.is_live and isinstance(options, FloatingIPOptions)):
+    if not (addresses and context.node.is_live):
         return
     taken = _still_taken(context.node, addresses, 1 if options.check_mode else _ATTEMPTS)
     for answer in _with_moved_pods(context.node, taken, options):
@@ -67,8 +69,8 @@ def _still_taken(node: NodeState, addresses: Sequence[str], attempts: int) -> li
     return taken
 
 
-def _with_moved_pods(node: NodeState, answers: Sequence[LinkAnswer], options: FloatingIPOptions) -> list[LinkAnswer]:
-    if not any(answer.begins and answer.others for answer in answers):
+def _with_moved_pods(node: NodeState, answers: Sequence[LinkAnswer], options: ModuleOptions) -> list[LinkAnswer]:
+    if not (isinstance(options, FloatingIPOptions) and any(answer.begins and answer.others for answer in answers)):
         return list(answers)
     named = {mapping.external.text for mapping in named_mappings(options.mappings or (), [])}
     objects = (cluster_objects(options, None, []) or ()) if named else ()

@@ -209,10 +209,11 @@ def _refuse_harm(options: ModuleOptions, is_own_task: bool, plan: RunPlan, conte
         from .default_refusal import refuse_harm
 
         refuse_harm(plan, context)
-    if is_own_task and any(context.companion_plans) and (options.refuse is None or options.refuse):
+    own_plans = [plan] if getattr(plan, "announcements", None) else context.companion_plans
+    if is_own_task and any(own_plans) and (options.refuse is None or options.refuse):
         from .answered_addresses import refuse_answered
 
-        refuse_answered(options, context)
+        refuse_answered(options, own_plans, context)
 
 
 def _offer_field(context: RunContext) -> dict[str, Any]:

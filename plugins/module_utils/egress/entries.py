@@ -32,6 +32,8 @@ class EgressEntry(NamedTuple):
     address: str
     #: Those in which it has rules.
     families: Sequence[str]
+    #: Whether the node answers for the address, instead of having it.
+    announce: bool = False
 
     def destinations_in(self, family: str) -> list[str] | None:
         """Return the destinations of one family."""
@@ -62,11 +64,14 @@ def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any]) -> Egress
     if network and family not in ("", network.family):
         raise item.error("address", address, f"is not of the same family as {network.text}")
     family = network.family if network else family
+    announce = item.flag(raw, "announce", "announce", False)
+    if announce and address == KEEP:
+        raise item.error("announce", raw["announce"], f"needs an address, and not {KEEP}")
     if raw.get("to") is None:
-        return EgressEntry(place, source, network, None, address, [family] if family else FAMILIES)
+        return EgressEntry(place, source, network, None, address, [family] if family else FAMILIES, announce)
     destinations = _read_destinations(item, raw, family)
     return EgressEntry(place, source, network, destinations, address,
-                       sorted({destination.family for destination in destinations}))
+                       sorted({destination.family for destination in destinations}), announce)
 
 
 def _read_source(item: FieldReader, source: str) -> Network:

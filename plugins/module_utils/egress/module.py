@@ -16,7 +16,7 @@ from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.model import DesiredState
 from ..netfilter.nftables.egress_rules import KEEP, EgressRule, render_part, rules_in
 from ..netfilter.nftables.model import NftTable
-from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.own_table import EGRESS_MODULE, with_announced
 from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.addresses import ADDRESSES
@@ -55,6 +55,7 @@ class _NodeEntries:
         objects = cluster_objects(options, objects, self.warnings) or ()
         self._inside = ClusterAddresses.of(objects, options.pod_networks, options.inside)
         self._sources = self._look_up(options, exported_pods(options, objects), pods)
+        self._announced = {entry.address for entry in self._entries if entry.announce}
         pods.note_own_addresses([entry.address for entry in self._entries if entry.address != KEEP])
         self._rules: dict[str, list[EgressRule]] = {}
         families = options.families or self._node.families()
@@ -67,7 +68,10 @@ class _NodeEntries:
 
     def desired(self, family: str) -> NftTable | None:
         """Return the module's part of the table."""
-        return render_part(family, self._rules.get(family, ()), *self._inside.in_family(family))
+        part = render_part(family, self._rules.get(family, ()), *self._inside.in_family(family))
+        # Also without pods, so that the first one gets its replies, and a review sees if two nodes have one address.
+        announced = [address for address in self._announced if family_of(address) == family]
+        return with_announced(part, EGRESS_MODULE, family, announced)
 
     def _look_up(self, options: EgressOptions, exported: Mapping[str, Sequence[SelectedPod]],
                  pods: PodLookup) -> dict[str, Sequence[str]]:
@@ -100,7 +104,7 @@ class _NodeEntries:
 
     def _has(self, address: str) -> bool:
         """Return False only if the node is known to lack an address."""
-        return not self._node.has(ADDRESSES) or address in self._node.addresses()
+        return address in self._announced or not self._node.has(ADDRESSES) or address in self._node.addresses()
 
     def _has_pods(self, entry: EgressEntry) -> bool:
         if entry.network is None or not self._node.has(LOCAL_PODS):

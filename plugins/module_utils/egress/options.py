@@ -22,7 +22,7 @@ class EgressOptions(ModuleOptions):
 
     entries: Sequence[Mapping[str, Any]] | None = option("list", elements="dict", options={
         "from": {"type": "str", "required": True}, "to": {"type": "list", "elements": "str"},
-        "address": {"type": "str", "required": True}})
+        "address": {"type": "str", "required": True}, "announce": {"type": "bool"}})
     pod_networks: Sequence[str] | None = option("list", elements="str")
     #: What only the controller knows about the cluster; see ``inside/detect.py``.
     run_addresses: Mapping[str, Any] | None = option("dict")
@@ -30,6 +30,13 @@ class EgressOptions(ModuleOptions):
     inside: FoundInside | None = None
     #: What the controller has looked up: the result of ``selected_pods``.
     named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
+
+    def to_params(self) -> dict[str, Any]:
+        """Return the parameters without a key ``announce`` that Ansible has added with no value."""
+        entries = self.entries and [
+            {key: value for key, value in raw.items() if value is not None or key != "announce"}
+            if isinstance(raw, dict) else raw for raw in self.entries]
+        return {**super().to_params(), "entries": entries}
 
     def with_kept(self, kept: Mapping[str, Any]) -> EgressOptions:
         """Return a copy with what the last run has found to be inside the cluster."""

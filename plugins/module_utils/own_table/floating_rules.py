@@ -18,15 +18,22 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 
 from ..cluster.inside import ClusterAddresses
-from ..netfilter.model import IPV4
 from ..netfilter.nftables import own_table
 from ..netfilter.nftables.model import NFT_FAMILIES, NftChain, NftSet, NftTable
-from ..netfilter.nftables.own_table import announced_in, base_chain, rules_of, set_of_addresses
+from ..netfilter.nftables.own_table import (
+    FLOATING_IP_MODULE,
+    announced_in,
+    base_chain,
+    part_of,
+    rules_of,
+    set_of_addresses,
+    with_announced,
+)
 from .floating_ip import FloatingIP
 from .mapping_keys import MappingKeys, PortRange, joined_ports
 
 #: Before the translations of all other programs. That of the source also comes before ``egress_nat``.
-_DNAT_PRIORITY, _SNAT_PRIORITY, _FORWARD_PRIORITY = -101, 88, -1
+_DNAT_PRIORITY, _SNAT_PRIORITY = -101, 88
 _open_ports = re.compile(r"ip6? daddr (\S+) (tcp|udp|sctp) dport \{? ?([0-9, -]+?) ?\}? dnat to ").match
 _outgoing = re.compile(r"ip6? saddr \S+ snat to (\S+)").match
 
@@ -50,18 +57,7 @@ def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Coll
         snat.append(f"jump {own_table.FIP_OUTGOING}")
     if snat:
         chains[own_table.FIP_SNAT] = base_chain("nat", "postrouting", _SNAT_PRIORITY, snat)
-    if announced:
-        sets[own_table.FIP_ANNOUNCED] = set_of_addresses(family, announced)
-        chains[own_table.FIP_FORWARD] = _forward_chain(family)
-    return NftTable(sets, chains) if chains else None
-
-
-def _forward_chain(family: str) -> NftChain:
-    """Return the chain that drops the packets to announced addresses that nothing has translated. They would circle."""
-    # Neighbour discovery is untracked, and the kernel answers it instead of forwarding it.
-    match = "" if family == IPV4 else " ct state != untracked"
-    return base_chain("filter", "forward", _FORWARD_PRIORITY,
-                      [f"{NFT_FAMILIES[family]} daddr @{own_table.FIP_ANNOUNCED}{match} drop"])
+    return with_announced(NftTable(sets, chains) if chains else None, FLOATING_IP_MODULE, family, announced)
 
 
 def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> NftChain:
@@ -87,7 +83,7 @@ def keys_in(table: NftTable | None) -> dict[str, MappingKeys]:
         ranges = (text.split("-") for text in match[3].split(", "))
         ports.setdefault(match[1], []).extend(PortRange(match[2], int(ends[0]), int(ends[-1])) for ends in ranges)
     outgoing = {match[1] for match in filter(None, map(_outgoing, rules_of(table, own_table.FIP_OUTGOING)))}
-    announced = set(announced_in(table))
+    announced = set(announced_in(part_of(table, FLOATING_IP_MODULE)))
     return {external: MappingKeys(external in announced, external in outgoing,
                                   joined_ports(ports[external]) if external in ports else None)
             for external in sorted({*ports, *outgoing, *announced})}

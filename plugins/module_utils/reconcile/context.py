@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Any
 
 from ..finding import Message
@@ -38,6 +39,16 @@ OFFER = "offer"
 
 class WriteNeeded(Exception):
     """A run has stopped before its first change, because ``RunContext.may_write`` is false."""
+
+
+class GivingWay(Enum):
+    """When a run asks whether another machine holds an address, which it then does not begin to announce."""
+
+    #: The run of a user has asked before, and refuses such an address unless that is accepted.
+    NEVER = auto()
+    BEFORE_PLAN = auto()
+    #: Only for some milliseconds, because clients wait. The service for pods asks again.
+    AFTER_RULES = auto()
 
 
 class RunContext:
@@ -81,7 +92,7 @@ class RunContext:
         self.companion_plans: Sequence[DataplanePlan] = ()
         #: Whether the node does not begin to announce an address for which another machine answers. A task asks that
         #: before its write, and the follower has just seen the pod arrive.
-        self.gives_way = applied_backends is not None
+        self.giving_way = GivingWay.NEVER if applied_backends is None else GivingWay.BEFORE_PLAN
         #: The addresses that an audit expects for some selectors of pods.
         self.checked_pods: Mapping[str, Sequence[str]] = {}
         #: True in a preview, in which the objects say where the pods are.

@@ -79,9 +79,9 @@ class OwnPods:
     def wait_until_reached(self, name: str) -> None:
         wait_until(lambda: self.reached() == name, f"the floating IP leads to {name}", 30)
 
-    def holders(self) -> list[int]:
-        """Return the nodes that answer for the floating IP."""
-        return [number for number, machine in self.nodes.items() if FLOATING_IP in machine.ip("neigh", "show", "proxy")]
+    def holders(self, address: str = FLOATING_IP) -> list[int]:
+        """Return the nodes that answer for an address."""
+        return [number for number, machine in self.nodes.items() if address in machine.ip("neigh", "show", "proxy")]
 
     def fleet(self, folder: Path, **variables: Any) -> Fleet:
         """Return an inventory without an export, and ``site.yml``."""

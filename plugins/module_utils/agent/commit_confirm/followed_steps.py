@@ -19,7 +19,7 @@ from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.nftables.own_table import EGRESS_MODULE
-from ...reconcile.context import RunContext
+from ...reconcile.context import GivingWay, RunContext
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...reconcile.result import RunResult
 from ...reconcile.run import run
@@ -49,8 +49,6 @@ class FollowedStep(NamedTuple):
     #: The result in check mode.
     planned: RunResult
     places: Places
-    #: See ``OwnPartStep``.
-    gives_way: bool = False
     #: The run deletes its own.
     stale_flows: Sequence[FlowSelector] = ()
     needs: Collection[str] = ()
@@ -75,7 +73,7 @@ class FollowedStep(NamedTuple):
     def carry_out(self, _notes: list[str]) -> list[str]:
         """Plan again, because an earlier step may have changed a shared chain, and write."""
         if self.planned.plans:
-            _run(self.configuration, self.objects, self.places, is_check=False, gives_way=self.gives_way)
+            _run(self.configuration, self.objects, self.places, is_check=False)
         return self.names()
 
     def describe_remaining(self) -> str:
@@ -83,8 +81,7 @@ class FollowedStep(NamedTuple):
         return f"the rules of {self.label}"
 
 
-def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str],
-                  after_reboot: bool = False) -> list[FollowedStep]:
+def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str]) -> list[FollowedStep]:
     """Return a step for each of these modules that can be rolled back with the present objects or pods."""
     steps, places = [], places_before(state_dir, snapshot, modules)
     for module in modules:
@@ -100,7 +97,7 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
                     old = old.with_source_of(new)
             if objects is not None or names_pods(old):
                 planned = _run(old, objects, places, is_check=True)
-                steps.append(FollowedStep(old, objects, planned, places, after_reboot and objects is None))
+                steps.append(FollowedStep(old, objects, planned, places))
         except (NetfilterError, ValueError, KeyError):
             # The snapshot needs neither valid objects nor a configuration.
             continue
@@ -175,13 +172,13 @@ def _present_objects(state_dir: StateDir, present: Configuration) -> dict[str, l
 
 
 def _run(configuration: Configuration, objects: Sequence[Any] | None, places: Places, is_check: bool,
-         diff_limit: int = 1, gives_way: bool = False) -> RunResult:
+         diff_limit: int = 1) -> RunResult:
     module = MODULES[configuration.module]
     # The caller has decided which rules stay with kube-proxy or Felix.
     options = replace(configuration.options_for_rerun(module.options), takeover=True, check_mode=is_check,
                       diff_limit=diff_limit, verify=True)
     context = RunContext(options, module.tables, applied_backends=configuration.backends())
     context.with_traffic = False
-    context.gives_way = gives_way
+    context.giving_way = GivingWay.AFTER_RULES
     keep_places(context.node, places)
     return run(context, partial(module.build, options, objects, context))

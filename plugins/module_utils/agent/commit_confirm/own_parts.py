@@ -35,7 +35,7 @@ from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
 from ...pods.lookup import directory_of
 from ...pods.selection import SelectedPod, names_pods, selects
-from ...reconcile.context import RunContext
+from ...reconcile.context import GivingWay, RunContext
 from ...reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
 from ...reconcile.states import RunOptions
 
@@ -52,8 +52,6 @@ class OwnPartStep(NamedTuple):
     stale_flows: list[FlowSelector]
     #: Whether it goes before the steps for Felix's chains.
     is_early: bool
-    #: After a reboot, another node may answer for an address by now. Otherwise both nodes of a move roll back at once.
-    gives_way: bool = False
     needs: Collection[str] = ()
 
     def __bool__(self) -> bool:
@@ -76,7 +74,7 @@ class OwnPartStep(NamedTuple):
     def carry_out(self, notes: list[str]) -> list[str]:
         """Plan again, because the other module shares the table, and write. Raises ``NetfilterError``."""
         context = RunContext(RunOptions(families=FAMILIES), (), applied_backends={})
-        context.gives_way = self.gives_way
+        context.giving_way = GivingWay.AFTER_RULES
         self.dataplane.plan(context).apply(lambda: None, [])
         notes += map(str, context.warnings)
         return self.names()
@@ -104,8 +102,8 @@ def has_part(node: NodeState, module: str) -> bool:
     return any(part_of(node.own_table(family), module) for family in FAMILIES)
 
 
-def plan_floating_ips(node: NodeState, texts: Mapping[str, str | None], of_felix: Mapping[str, Sequence[str]],
-                      after_reboot: bool) -> OwnPartStep:
+def plan_floating_ips(node: NodeState, texts: Mapping[str, str | None],
+                      of_felix: Mapping[str, Sequence[str]]) -> OwnPartStep:
     """Return the step for ``floating_ip``. ``of_felix``: the snapshot's rules in Felix's chain. Their flows stay.
 
     An address that changes between the two places is never without a rule: the place that gets it is written first.
@@ -120,7 +118,7 @@ def plan_floating_ips(node: NodeState, texts: Mapping[str, str | None], of_felix
     dataplane = OwnTableDataplane(FLOATING_IP_MODULE, parts.get, stale_flows=stale_flows)
     plan = dataplane.plan(_context(node))
     restricts = any(_restricted(change.after) - _restricted(change.before) for change in plan.tables.values())
-    return OwnPartStep(dataplane, plan, plan.stale_flows() if plan else [], restricts, gives_way=after_reboot)
+    return OwnPartStep(dataplane, plan, plan.stale_flows() if plan else [], restricts)
 
 
 def _restricted(table: NftTable | None) -> set[str]:
@@ -152,5 +150,5 @@ def _context(node: NodeState, diff_limit: int = 1) -> RunContext:
     """Return the context of a plan that is not written. An address that cannot be announced is no error."""
     context = RunContext(RunOptions(check_mode=True, families=FAMILIES, diff_limit=diff_limit), (), node,
                          applied_backends={})
-    context.gives_way = False
+    context.giving_way = GivingWay.NEVER
     return context

@@ -177,7 +177,7 @@ def _followed_steps(state_dir: StateDir, snapshot: Snapshot, scope: RollbackScop
     # This loads the code of all modules.
     from .followed_steps import plan_followed
 
-    return plan_followed(state_dir, snapshot, modules, after_reboot=bool(maybe_lost))
+    return plan_followed(state_dir, snapshot, modules)
 
 
 def _unstored(snapshot: Snapshot, modules: Sequence[str]) -> list[Configuration]:

@@ -114,7 +114,7 @@ def _plan_own_parts(snapshot: Snapshot, modules: Collection[str], node: NodeStat
         parts, in_iptables = parse_parts(snapshot.parts), _floating_ips_in_iptables(snapshot)
         of_felix = {family: [*floating_ip_rules(parts.get(family)), *in_iptables.get(family, ())]
                     for family in snapshot.own_tables}
-        yield plan_floating_ips(node, snapshot.own_tables, of_felix, after_reboot=bool(maybe_lost))
+        yield plan_floating_ips(node, snapshot.own_tables, of_felix)
 
 
 def _is_lost(module: str, maybe_lost: Collection[str], node: NodeState, steps: Sequence[Step]) -> bool:

@@ -46,9 +46,13 @@ _READING = "pods"
 class PodSource:
     """Implements :class:`EventSource`."""
 
-    def __init__(self, loop: Loop, objects_of: Callable[[Configuration], Objects | None]) -> None:
-        """``objects_of``: returns the objects of a module's rules; None for those of its cluster file."""
-        self._loop, self._objects_of = loop, objects_of
+    def __init__(self, loop: Loop, objects_of: Callable[[Configuration], Objects | None],
+                 after_event: Callable[[], None]) -> None:
+        """``objects_of``: returns the objects of a module's rules; None for those of its cluster file.
+
+        ``after_event``: is called when the links or the rules of the node may have changed.
+        """
+        self._loop, self._objects_of, self._after_event = loop, objects_of, after_event
         self._reader = PodReader()
         #: Whether rules must follow pods, as far as the last step knows.
         self.has_entries = True
@@ -99,6 +103,7 @@ class PodSource:
             if errors != self._errors:
                 self._errors = errors
                 write_runtime_file(PODS_STATUS, {"errors": errors})
+            self._after_event()
             if self._configurations:
                 self._collect_garbage()
         self._show_life()

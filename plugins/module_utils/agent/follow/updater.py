@@ -29,7 +29,7 @@ from ...netfilter.model import IPV4
 from ...netfilter.plan.summary import describe_counts
 from ...node_state.from_kernel import KernelState
 from ...pods.local import LOCAL_PODS, LocalPod
-from ...reconcile.context import RunContext
+from ...reconcile.context import GivingWay, RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.iptables import route_localnet
 from ...reconcile.nftables.left_tables import LeftTables
@@ -119,7 +119,7 @@ class ModuleUpdater:
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
         if pods is not None:
-            context.node.facts[LOCAL_PODS.key], context.gives_way = pods, False
+            context.node.facts[LOCAL_PODS.key], context.giving_way = pods, GivingWay.AFTER_RULES
         self._keep_places(context)
         epoch = self._flow_epoch()
         if context.node is known:

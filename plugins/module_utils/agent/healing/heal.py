@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from ...netfilter.errors import NetfilterError
 from ...reconcile.flow_cleanup import finish_cleanup, is_interrupted, recorded_selectors
 from ...reconcile.iptables import route_localnet
 from ...runtime_files import is_running, read_runtime_file, write_runtime_file
@@ -18,7 +19,7 @@ from .. import last_applied
 from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..lock import LockedError, locked
-from ..pod_entries import is_outdated, pod_configurations, with_present_markers
+from ..pod_entries import announces_addresses, is_outdated, pod_configurations, with_present_markers
 from .markers import UNFINISHED_RESTORE, MarkerCheck, own_table_faults
 from .places import misplaced_modules
 from .schedule import ComparisonSchedule
@@ -43,7 +44,20 @@ def heal(state_dir: StateDir, log: Log) -> bool:
 
     Does nothing while another program changes the node.
     """
-    return all([_restore_damage(state_dir, log), _follow_pods(state_dir, log)])
+    return all([_restore_damage(state_dir, log), _follow_pods(state_dir, log), _tell_neighbours(log)])
+
+
+def _tell_neighbours(log: Log) -> bool:
+    """A router can have learned another MAC from an answer that this node has not seen."""
+    if announces_addresses():
+        from ...reconcile.own_table.announcements import repeat_announcements
+
+        try:
+            repeat_announcements()
+        except NetfilterError as error:
+            log(str(error))
+            return False
+    return True
 
 
 def _follow_pods(state_dir: StateDir, log: Log) -> bool:

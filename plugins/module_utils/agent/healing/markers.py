@@ -20,6 +20,7 @@ from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.kernel.netlink import is_dormant
 from ...netfilter.kernel.nft import has_elements, has_rules
 from ...netfilter.nftables.own_table import TABLE
+from ...reconcile.announced_addresses import ANNOUNCED
 from ...reconcile.iptables.markers import HAS_RULE, HAS_RULES
 from ...stored.format import StateError
 
@@ -28,8 +29,6 @@ if TYPE_CHECKING:
 
 #: A runtime file that exists while rules are restored. If that is interrupted, the markers may exist without the rest.
 UNFINISHED_RESTORE = "unfinished-restore"
-#: See ``AnnouncementPlan.markers``.
-ANNOUNCED = "announced"
 
 _LOCK_TIMEOUT = 10
 

@@ -8,7 +8,8 @@ take it for the node's. So the kernel answers as a proxy, which ``arp_ignore`` d
 
 - A proxy entry on the link.
 - In IPv4, a route to another link, because the kernel answers only for what it would forward elsewhere. It leads to
-  ``lo``, and is in the table ``local``: no routing rule comes before that, and no routing daemon exports it.
+  ``lo``, and is in the table ``local``: no routing rule comes before that, and no routing daemon exports it. It has
+  the address of the link as its source. With ``route_localnet``, the node would otherwise connect from 127.0.0.1.
 - In IPv6, ``proxy_ndp`` of ``all``. With that of the link alone, the unicast probes of a router get no answer.
 
 Entries and routes have ``OWN_PROTOCOL``. Those without it belong to somebody else.
@@ -35,7 +36,7 @@ _NEW_ROUTE, _DELETE_ROUTE, _GET_ROUTE, _NEW_NEIGHBOUR, _DELETE_NEIGHBOUR, _GET_N
 _CREATE, _APPEND = 0x400, 0x800
 _SOL_NETLINK, _STRICT_CHECK = 270, 12
 _ROUTE, _NEIGHBOUR = struct.Struct("=BBBBBBBBI"), struct.Struct("=BxxxiHBB")
-_DESTINATION, _INTERFACE, _NEIGHBOUR_PROTOCOL = 1, 4, 12
+_DESTINATION, _INTERFACE, _SOURCE, _NEIGHBOUR_PROTOCOL = 1, 4, 7, 12
 _PROXY, _PERMANENT, _SCOPE_LINK, _UNICAST, _LOOPBACK_INDEX = 0x8, 0x80, 253, 1, 1
 _ALREADY_GONE = (errno.ENOENT, errno.ESRCH, errno.ENODEV)
 
@@ -48,6 +49,8 @@ class Announcement(NamedTuple):
     link: str
     #: False if the node lacks something that the kernel needs to answer.
     is_complete: bool = True
+    #: That of its route; empty if it has none.
+    source: str = ""
 
     @property
     def family(self) -> str:
@@ -67,10 +70,10 @@ class _FilteringNetlink(Netlink):
 def read_announcements(has_proxy_ndp: bool) -> list[Announcement]:
     """Return the announcements of this node, sorted. Raises ``NetfilterError``."""
     with _kernel("the node's proxy entries could not be read") as kernel:
-        entries, routed = list(_own_entries(kernel)), set(_own_routes(kernel))
-    announcements = [Announcement(address, link, has_proxy_ndp if ":" in address else address in routed)
-                     for address, link in entries]
-    left_routes = routed - {address for address, _link in entries}
+        entries, routed = list(_own_entries(kernel)), dict(_own_routes(kernel))
+    announcements = [Announcement(address, link, has_proxy_ndp if ":" in address else address in routed,
+                                  routed.get(address, "")) for address, link in entries]
+    left_routes = routed.keys() - {address for address, _link in entries}
     return sorted([*announcements, *(Announcement(address, "", False) for address in left_routes)])
 
 
@@ -84,7 +87,8 @@ def _own_entries(kernel: Netlink) -> Iterator[tuple[str, str]]:
                 yield socket.inet_ntop(family, fields[_DESTINATION]), socket.if_indextoname(index)
 
 
-def _own_routes(kernel: Netlink) -> Iterator[str]:
+def _own_routes(kernel: Netlink) -> Iterator[tuple[str, str]]:
+    """Yield destination and source."""
     try:
         messages = kernel.dump(_GET_ROUTE, _ROUTE.pack(socket.AF_INET, 0, 0, 0, LOCAL_TABLE, OWN_PROTOCOL, 0, 0, 0))
     except FileNotFoundError:
@@ -93,15 +97,18 @@ def _own_routes(kernel: Netlink) -> Iterator[str]:
     for message in messages:
         _family, length, _source, _tos, table, protocol = _ROUTE.unpack_from(message)[:6]
         if (length, table, protocol) == (32, LOCAL_TABLE, OWN_PROTOCOL):
-            yield socket.inet_ntoa(dict(attributes(message, _ROUTE.size))[_DESTINATION])
+            fields = dict(attributes(message, _ROUTE.size))
+            yield socket.inet_ntoa(fields[_DESTINATION]), socket.inet_ntoa(fields[_SOURCE]) if _SOURCE in fields else ""
 
 
 def add_announcement(announcement: Announcement) -> None:
-    """Add the entry and the route, unless they exist. Raises ``NetfilterError``."""
+    """Add the entry unless it exists, and replace the route. Raises ``NetfilterError``."""
     with _kernel(f"{announcement.address} could not be announced on {announcement.link}") as kernel:
         if announcement.family == IPV4:
-            with suppress(FileExistsError):
-                kernel.request(_NEW_ROUTE, _route(announcement.address), _CREATE | _APPEND)
+            source = attribute(_SOURCE, socket.inet_aton(announcement.source)) if announcement.source else b""
+            with _unless_gone():
+                kernel.request(_DELETE_ROUTE, _route(announcement.address))
+            kernel.request(_NEW_ROUTE, _route(announcement.address) + source, _CREATE | _APPEND)
         if announcement.link:
             kernel.request(_NEW_NEIGHBOUR, _entry(announcement) + attribute(_NEIGHBOUR_PROTOCOL, bytes([OWN_PROTOCOL])),
                            _CREATE)

@@ -5,12 +5,14 @@
 
 from __future__ import annotations
 
+import ctypes
 import select
 import socket
 import struct
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
+from itertools import chain, groupby
 from typing import NamedTuple
 
 from ..errors import NetfilterError
@@ -27,7 +29,11 @@ _SOURCE_MAC, _TARGET_MAC = b"\x01\x01", b"\x02\x01"
 _ALL_NODES, _SOLICITED_NODES = "ff02::1", socket.inet_pton(socket.AF_INET6, "ff02::1:ff00:0")[:13]
 _ICMP6_FILTER = 1
 #: A packet can get lost, and Linux delays the answers of a proxy by up to 0.8 seconds.
-_ROUNDS, _ROUND_SECONDS = 3, 0.3
+_ROUNDS, _ROUND_SECONDS, _BRIEF_SECONDS = 3, 0.3, 0.01
+_SO_ATTACH_FILTER = 26
+#: A filter that passes the ARP packets whose sender and target have the same address. All others wake nobody.
+_ONLY_GRATUITOUS = b"".join(struct.pack("HBBI", *instruction) for instruction in (
+    (0x20, 0, 0, 14), (0x07, 0, 0, 0), (0x20, 0, 0, 24), (0x1D, 0, 1, 0), (0x06, 0, 0, _ARP.size), (0x06, 0, 0, 0)))
 
 
 class LinkAddress(NamedTuple):
@@ -40,51 +46,86 @@ class LinkAddress(NamedTuple):
     source: str = ""
 
 
-def tell_neighbours(place: LinkAddress) -> None:
-    """Make the neighbours replace the MAC that they have for an address by the node's. Raises ``NetfilterError``."""
+def tell_neighbours(places: Sequence[LinkAddress]) -> None:
+    """Make the neighbours replace the MAC that they have for addresses by the node's. Raises ``NetfilterError``."""
+    failure = ""
+    # To close a packet socket takes several milliseconds.
+    for (link, is_ipv6), same in groupby(sorted(places, key=_socket_key), _socket_key):
+        own = list(same)
+        try:
+            with _open(link, is_ipv6) as sender:
+                for packet in chain.from_iterable(map(_claims, own)):
+                    _send(sender, link, packet, _ALL_NODES)
+        except OSError as error:
+            failure = f"the neighbours on {link} were not told about {own[0].address}: {error}"
+    if failure:
+        raise NetfilterError(failure)
+
+
+def _socket_key(place: LinkAddress) -> tuple[str, bool]:
+    return place.link, ":" in place.address
+
+
+def _claims(place: LinkAddress) -> list[bytes]:
     mac = _packed_mac(place.mac)
-    try:
-        with _open(place.link, ":" in place.address) as sender:
-            if ":" in place.address:
-                target = socket.inet_pton(socket.AF_INET6, place.address)
-                packets = [_DISCOVERY.pack(_ADVERTISEMENT, _OVERRIDE, target) + _TARGET_MAC + mac] * 2
-            else:
-                target = socket.inet_aton(place.address)
-                # Some devices accept only a request, and others only a reply.
-                packets = [_ARP.pack(_ETHERNET_AND_IPV4, _REQUEST, mac, target, bytes(6), target),
-                           _ARP.pack(_ETHERNET_AND_IPV4, _REPLY, mac, target, mac, target)]
-            for packet in packets:
-                _send(sender, place.link, packet, _ALL_NODES)
-    except OSError as error:
-        raise NetfilterError(f"the neighbours on {place.link} were not told about {place.address}: {error}") from None
+    if ":" in place.address:
+        target = socket.inet_pton(socket.AF_INET6, place.address)
+        return [_DISCOVERY.pack(_ADVERTISEMENT, _OVERRIDE, target) + _TARGET_MAC + mac] * 2
+    target = socket.inet_aton(place.address)
+    # Some devices accept only a request, and others only a reply.
+    return [_ARP.pack(_ETHERNET_AND_IPV4, _REQUEST, mac, target, bytes(6), target),
+            _ARP.pack(_ETHERNET_AND_IPV4, _REPLY, mac, target, mac, target)]
 
 
-def who_answers(places: Sequence[LinkAddress], needs_all: bool = True) -> dict[str, list[str]]:
+class ClaimListener:
+    """Hears on all links when a machine tells its neighbours about an address. Raises ``OSError``."""
+
+    def __init__(self) -> None:
+        arp = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ETH_P_ARP))
+        program = ctypes.create_string_buffer(_ONLY_GRATUITOUS)
+        arp.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER,
+                       struct.pack("HP", len(_ONLY_GRATUITOUS) // 8, ctypes.addressof(program)))
+        self._sockets = [arp]
+        # A node can lack IPv6.
+        with suppress(OSError):
+            self._sockets.append(_open("", is_ipv6=True))
+
+    def wait(self) -> list[tuple[str, str]]:
+        """Wait for the next claims. Return address and MAC of each."""
+        claims: list[tuple[str, str]] = []
+        for receiver in select.select(self._sockets, [], [])[0]:
+            with suppress(OSError):
+                packet = receiver.recv(1500)
+                claims += _advertised(packet) if receiver.family == socket.AF_INET6 else _sent(packet)
+        return claims
+
+
+def who_answers(places: Sequence[LinkAddress], needs_all: bool = True, is_brief: bool = False) -> dict[str, list[str]]:
     """Return the MACs of the other machines that answer for each address. Raises ``NetfilterError``.
 
     That takes a second, however many addresses there are. Without ``needs_all``, it ends when each has one answer.
+    ``is_brief``: wait only as long as a machine needs that has the address, or a node that announces it.
     """
     answers: dict[str, set[str]] = {place.address: set() for place in places}
     try:
         with ExitStack() as cleanup:
-            sockets = {key: cleanup.enter_context(_open(*key))
-                       for key in {(place.link, ":" in place.address) for place in places}}
+            sockets = {key: cleanup.enter_context(_open(*key)) for key in set(map(_socket_key, places))}
             if places:
-                _collect(sockets, places, answers, needs_all)
+                _collect(sockets, places, answers, needs_all, _BRIEF_SECONDS if is_brief else _ROUND_SECONDS)
     except OSError as error:
         raise NetfilterError(f"the node could not ask who answers for {', '.join(answers)}: {error}") from None
     return {address: sorted(macs) for address, macs in answers.items()}
 
 
 def _collect(sockets: Mapping[tuple[str, bool], socket.socket], places: Sequence[LinkAddress],
-             answers: Mapping[str, set[str]], needs_all: bool) -> None:
-    """Ask in several rounds, and add each MAC to ``answers``."""
+             answers: Mapping[str, set[str]], needs_all: bool, seconds: float) -> None:
+    """Ask in several rounds of so many seconds, and add each MAC to ``answers``."""
     own_macs = {place.mac for place in places}
     for _round in range(_ROUNDS):
         for place in places:
             if needs_all or not answers[place.address]:
-                _ask(sockets[place.link, ":" in place.address], place)
-        for address, mac in _answers(list(sockets.values())):
+                _ask(sockets[_socket_key(place)], place)
+        for address, mac in _answers(list(sockets.values()), seconds):
             if address in answers and mac not in own_macs:
                 answers[address].add(mac)
             if not needs_all and all(answers.values()):
@@ -103,22 +144,23 @@ def _ask(sender: socket.socket, place: LinkAddress) -> None:
                                             socket.inet_aton(place.address)))
 
 
-def _answers(sockets: Sequence[socket.socket]) -> Iterator[tuple[str, str]]:
+def _answers(sockets: Sequence[socket.socket], seconds: float) -> Iterator[tuple[str, str]]:
     """Yield address and MAC of each answer that arrives in one round."""
     by_number, poll = {receiver.fileno(): receiver for receiver in sockets}, select.poll()
     for number in by_number:
         poll.register(number, select.POLLIN)
-    deadline = time.monotonic() + _ROUND_SECONDS
+    deadline = time.monotonic() + seconds
     while (remaining := deadline - time.monotonic()) > 0:
         for number, _event in poll.poll(remaining * 1000):
             packet = by_number[number].recv(1500)
-            yield from _advertised(packet) if by_number[number].family == socket.AF_INET6 else _replied(packet)
+            yield from _advertised(packet) if by_number[number].family == socket.AF_INET6 else _sent(packet, _REPLY)
 
 
-def _replied(packet: bytes) -> Iterator[tuple[str, str]]:
+def _sent(packet: bytes, wanted: int | None = None) -> Iterator[tuple[str, str]]:
+    """Yield address and MAC of the sender of an ARP packet, if it has the wanted operation."""
     if len(packet) >= _ARP.size:
         kinds, operation, mac, address = _ARP.unpack_from(packet)[:4]
-        if (kinds, operation) == (_ETHERNET_AND_IPV4, _REPLY):
+        if kinds == _ETHERNET_AND_IPV4 and wanted in (None, operation):
             yield socket.inet_ntoa(address), mac.hex(":")
 
 

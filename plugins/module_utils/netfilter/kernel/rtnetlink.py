@@ -34,6 +34,7 @@ from .tc_filters import filtered_links
 
 # Constants of linux/rtnetlink.h, if_link.h, if_addr.h, if_tunnel.h, neighbour.h, nexthop.h and fib_rules.h.
 _GET_LINK, _GET_ADDRESS, _GET_ROUTE, _GET_NEIGHBOUR, _GET_RULE, _GET_NEXT_HOP = 18, 22, 26, 30, 34, 106
+_CARRIER_CHANGES = 35
 _LINK, _ADDRESS, _ROUTE, _HOP, _HOP_OBJECT, _NEIGHBOUR = map(
     struct.Struct, ("=BBHiII", "=BBBBI", "=BBBBBBBBI", "=HBBi", "=BBBBI", "=BxxxiHBB"))
 _MAC, _NAME, _MTU, _PARENT, _MASTER, _INFO, _LINK_FAMILIES, _PROMISCUITY, _PARENT_NAMESPACE, _XDP = (
@@ -110,6 +111,15 @@ def peer_index(link: int | str) -> int:
             raise
     fields = dict(attributes(message, _LINK.size))
     return _number(fields, _PARENT) if printable_name(_nested(fields, _INFO).get(1, b"")) in PAIRS else 0
+
+
+def link_condition(name: str) -> tuple[str, bool, int]:
+    """Return the MAC of a link, whether it has a carrier, and how often that has changed. Raises ``NetfilterError``."""
+    with _kernel("links") as kernel:
+        message = kernel.request(_GET_LINK, _LINK.pack(0, 0, 0, socket.if_nametoindex(name), 0, 0))[0]
+    fields = dict(attributes(message, _LINK.size))
+    flags = _LINK.unpack_from(message)[4]
+    return _mac(fields.get(_MAC, b"")), bool(flags & _LOWER_UP), _number(fields, _CARRIER_CHANGES)
 
 
 def read_neighbours() -> Iterator[Neighbour]:

@@ -100,7 +100,7 @@ def rules_in(table: NftTable | None) -> list[EgressRule]:
 
 
 def with_sources(part: NftTable | None, sources_of: Callable[[EgressRule], Sequence[str]]) -> NftTable | None:
-    """Return a part whose entries have other sources. An entry without any has no rule, and a part without any none."""
+    """Return a part whose entries have other sources. An entry without any has no rule, and needs no chain."""
     if part is None or EGRESS not in part.chains:
         return part
     texts = []
@@ -111,7 +111,11 @@ def with_sources(part: NftTable | None, sources_of: Callable[[EgressRule], Seque
         elif sources:
             texts.append(re.sub(f"saddr {_ADDRESSES}", f"saddr {address_set(sources)}", text, count=1))
     changed = part._replace(chains={**part.chains, EGRESS: part.chains[EGRESS]._replace(rules=texts)})
-    return changed if rules_in(changed) else None
+    if rules_in(changed):
+        return changed
+    rest = NftTable({name: content for name, content in part.sets.items() if name != EGRESS_NODES},
+                    {name: chain for name, chain in part.chains.items() if name != EGRESS})
+    return rest if rest.chains else None
 
 
 def _items(text: str) -> list[str]:

@@ -24,6 +24,9 @@ FIP_DNAT, FIP_SNAT = "fip-dnat", "fip-snat"
 FIP_PREROUTING, FIP_OUTPUT, FIP_OUTGOING, FIP_FORWARD = "fip-prerouting", "fip-output", "fip-outgoing", "fip-forward"
 FIP_ANNOUNCED, FIP_NODES = "fip-announced", "fip-nodes"
 EGRESS, EGRESS_NODES = "egress", "egress-nodes"
+#: The set with the announced addresses of each module, and the chain that uses it.
+_ANNOUNCING = {FLOATING_IP_MODULE: (FIP_ANNOUNCED, FIP_FORWARD), EGRESS_MODULE: ("egress-announced", "egress-forward")}
+_FORWARD_PRIORITY = -1
 #: The chain of each module that chooses sources, and its set of nodes.
 _INNER_PARTS = {FLOATING_IP_MODULE: (FIP_OUTGOING, FIP_NODES), EGRESS_MODULE: (EGRESS, EGRESS_NODES)}
 _TO_GROUPS = {IPV4: ("ip daddr 224.0.0.0/4 return", "ip daddr 255.255.255.255 return",
@@ -64,8 +67,19 @@ def rules_of(table: NftTable | None, chain: str) -> Collection[str]:
 
 def announced_in(table: NftTable | None) -> list[str]:
     """Return the addresses for which the node must answer."""
-    addresses = (table or EMPTY_TABLE).sets.get(FIP_ANNOUNCED)
-    return sorted(addresses.elements) if addresses else []
+    sets = (table or EMPTY_TABLE).sets
+    return sorted({address for name, _chain in _ANNOUNCING.values() if name in sets for address in sets[name].elements})
+
+
+def with_announced(part: NftTable | None, module: str, family: str, addresses: Collection[str]) -> NftTable | None:
+    """Add addresses to announce, and a chain that drops their packets if nothing translates them. They would circle."""
+    if not addresses:
+        return part
+    (name, chain), part = _ANNOUNCING[module], part or EMPTY_TABLE
+    # Neighbour discovery is untracked, and the kernel answers it instead of forwarding it.
+    rule = f"{NFT_FAMILIES[family]} daddr @{name}{'' if family == IPV4 else ' ct state != untracked'} drop"
+    return NftTable({**part.sets, name: set_of_addresses(family, addresses)},
+                    {**part.chains, chain: base_chain("filter", "forward", _FORWARD_PRIORITY, [rule])})
 
 
 def base_chain(kind: str, hook: str, priority: int, rules: Iterable[str]) -> NftChain:

@@ -14,6 +14,8 @@ from ..part import Part
 from .network import Network
 from .sysctls import read_sysctl
 
+#: ``LinkAddress.source`` on a link without an IPv4 address.
+NO_SOURCE = "0.0.0.0"
 ANNOUNCEMENTS: Part[list[Announcement]] = Part(
     "announcements", "announced addresses",
     read=lambda _node: read_announcements(read_sysctl(PROXY_NDP) not in ("", "0")),
@@ -49,7 +51,7 @@ def place_towards(network: Network, address: str) -> LinkAddress | None:
     name = max(routes, key=lambda route: route[0])[1]
     link = network.links[name]
     sources = [text.partition("/")[0] for text in link.addresses if ":" not in text]
-    return LinkAddress(address, name, link.mac, sources[0] if sources else "0.0.0.0")
+    return LinkAddress(address, name, link.mac, sources[0] if sources else NO_SOURCE)
 
 
 def _has_neighbours(name: str, link: Link) -> bool:

@@ -13,19 +13,21 @@ from typing import Any
 from ...netfilter.diff_entry import DiffEntry, Section
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.announcements import PROXY_NDP, Announcement, add_announcement, delete_announcement
-from ...netfilter.kernel.neighbour_discovery import LinkAddress, tell_neighbours, who_answers
-from ...netfilter.kernel.rtnetlink import read_links
+from ...netfilter.kernel.neighbour_discovery import LinkAddress, tell_neighbours
+from ...netfilter.kernel.rtnetlink import link_condition, read_links
 from ...netfilter.model import FAMILIES, IPV6
+from ...netfilter.rules.addresses import family_of
 from ...node_state.from_kernel import KernelState
-from ...node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, place_towards
+from ...node_state.parts.announcements import ANNOUNCEMENTS, NO_SOURCE, place_in_subnet, place_towards
 from ...node_state.parts.network import NETWORK, Network
 from ...node_state.parts.sysctls import read_sysctl
 from ...node_state.state import NodeState
 from ...runtime_files import read_runtime_file, write_runtime_file
+from ..announced_addresses import ANNOUNCED
+from ..context import GivingWay
 from ..failure import Undo
+from .other_holders import other_holders
 
-#: The key of the announced addresses among the markers.
-MARKER = "announced"
 #: A runtime file with the values that sysctls had before the first announcement.
 _OLD_SYSCTLS = "announcement-sysctls"
 _LABEL = "announcements"
@@ -37,34 +39,47 @@ def missing_announcements(addresses: Sequence[str]) -> list[str]:
     return [f"announcement of {address}" for address in plan.missing]
 
 
+def repeat_announcements() -> None:
+    """Tell the neighbours about all addresses for which the node answers. Raises ``NetfilterError``."""
+    complete = [announcement for announcement in KernelState().read(ANNOUNCEMENTS) if announcement.is_complete]
+    links = {name: link_condition(name) for name in {announcement.link for announcement in complete}}
+    macs = {name: mac for name, (mac, has_carrier, _changes) in links.items() if has_carrier}
+    tell_neighbours([LinkAddress(address, link, macs[link]) for address, link, *_rest in complete if link in macs])
+
+
 class AnnouncementPlan:
     """What a run changes about announcements. It is empty for a node whose announcements are unknown."""
 
     def __init__(self, node: NodeState, addresses: Iterable[str], families: Sequence[str],
-                 warn: Callable[[str], None] | None, gives_way: bool = False) -> None:
-        """``addresses``: the desired ones. Announcements of other ``families`` stay.
+                 warn: Callable[[str], None] | None, giving_way: GivingWay = GivingWay.NEVER,
+                 may_end: Callable[[str], bool] = lambda _address: True) -> None:
+        """``addresses``: the desired ones. Announcements of other ``families`` stay, and those without ``may_end``.
 
         ``warn``: the node agent leaves out an address that it cannot announce now. Without it, that raises
-        ``NetfilterError``. ``gives_way``: it also does not begin to announce one for which another machine answers.
+        ``NetfilterError``.
         """
-        self._node, self._warn = node, warn
-        self._addresses = sorted({address for address in addresses if Announcement(address, "").family in families})
-        self._current = [announcement for announcement in node.read(ANNOUNCEMENTS) if announcement.family in families]
-        places = self._places()
-        #: The addresses for which the node begins to answer.
-        self.beginning = [place for place in places if _announcement(place) not in self._current]
-        kept = [place for place in places if _announcement(place) in self._current]
+        self._node, self._warn, self._giving_way = node, warn, giving_way
+        desired = {address for address in addresses if family_of(address) in families}
+        self.addresses = sorted(desired)
+        self._current = [announcement for announcement in node.read(ANNOUNCEMENTS) if announcement.family in families
+                         and (announcement.address in desired or may_end(announcement.address))]
+        places, current = self._places(), set(self._current)
+        #: The addresses for which the node begins to answer, or whose route it corrects.
+        self.beginning = [place for place in places if _announcement(place) not in current]
+        kept = [place for place in places if _announcement(place) in current]
         #: Those for which it should answer, and does not.
-        self.missing = sorted({*self._addresses} - {place.address for place in kept})
-        if gives_way:
+        self.missing = sorted(desired - {place.address for place in kept})
+        if giving_way == GivingWay.BEFORE_PLAN:
             self._give_way()
         self._desired = sorted(map(_announcement, (*kept, *self.beginning)))
-        self._ending = [announcement for announcement in self._current if announcement not in self._desired]
+        staying = {(announcement.address, announcement.link) for announcement in self._desired}
+        self._ending = [announcement for announcement in self._current
+                        if (announcement.address, announcement.link) not in staying]
 
     def _places(self) -> list[LinkAddress]:
-        if not (self._addresses and self._node.has(ANNOUNCEMENTS) and self._network):
+        if not (self.addresses and self._node.has(ANNOUNCEMENTS) and self._network):
             return []
-        return list(filter(None, (self._place(self._network, address) for address in self._addresses)))
+        return list(filter(None, (self._place(self._network, address) for address in self.addresses)))
 
     @cached_property
     def _network(self) -> Network | None:
@@ -72,13 +87,16 @@ class AnnouncementPlan:
         if self._warn and self._node.is_live and NETWORK.key not in self._node.facts:
             with suppress(NetfilterError):
                 network = Network(read_links())
-                if all(place_in_subnet(network, address) for address in self._addresses):
+                if all(place_in_subnet(network, address) for address in self.addresses):
                     return network
         return self._node.read(NETWORK) if self._node.has(NETWORK) else None
 
     def _give_way(self) -> None:
-        if self.beginning and self._node.is_live:
-            taken = self._taken()
+        answered = {(announcement.address, announcement.link) for announcement in self._current
+                    if announcement.is_complete}
+        places = [place for place in self.beginning if (place.address, place.link) not in answered]
+        if places and self._network and self._node.is_live:
+            taken = self._taken(self._network, places)
             self.beginning = [place for place in self.beginning if place.address not in taken]
 
     def _place(self, network: Network, address: str) -> LinkAddress | None:
@@ -87,27 +105,27 @@ class AnnouncementPlan:
         if own_links:
             self._refuse(f"{address} cannot be announced, because the node has this address on {own_links[0]}, where "
                          "its own programs can be reached. Remove the address from that link, or announce from the "
-                         "mapping")
+                         "entry")
             return None
         place = place_towards(network, address)
         if place is None:
             self._refuse(f"{address} cannot be announced, because no Ethernet link of the node has a route to it")
         return place
 
-    def _taken(self) -> set[str]:
+    def _taken(self, network: Network, places: Sequence[LinkAddress]) -> set[str]:
         """Return the addresses for which another machine answers, or may answer."""
-        unasked = [place for place in self.beginning if self._node.read(NETWORK).links[place.link].is_down]
+        unasked = [place for place in places if network.links[place.link].is_down]
         for place in unasked:
             self._refuse(f"{place.address} is not announced yet, because {place.link} is down")
         try:
-            answers = who_answers([place for place in self.beginning if place not in unasked], needs_all=False)
+            answers = other_holders(network, [place for place in places if place not in unasked],
+                                    is_brief=self._giving_way == GivingWay.AFTER_RULES)
         except NetfilterError as error:
             self._refuse(str(error))
-            return {place.address for place in self.beginning}
+            return {place.address for place in places}
         for address, macs in answers.items():
-            if macs:
-                self._refuse(f"{address} is not announced while {', '.join(macs)} answers for it")
-        return {place.address for place in unasked} | {address for address, macs in answers.items() if macs}
+            self._refuse(f"{address} is not announced while {', '.join(macs)} answers for it")
+        return {place.address for place in unasked} | set(answers)
 
     def _refuse(self, reason: str) -> None:
         if self._warn is None:
@@ -125,32 +143,38 @@ class AnnouncementPlan:
 
     def diff(self) -> list[DiffEntry]:
         """Return the changes as a diff."""
-        entries = []
+        entries, ending = [], {announcement.address for announcement in self._ending}
+        rerouted = {place.address for place in self.beginning} - ending
         for family in FAMILIES:
-            before, after = ([_line(announcement) for announcement in announcements if announcement.family == family]
-                             for announcements in (self._current, self._desired))
+            before, after = ([_line(announcement, announcement.is_complete and announcement.address not in corrected)
+                              for announcement in announcements if announcement.family == family]
+                             for announcements, corrected in ((self._current, rerouted), (self._desired, ())))
             if before != after:
                 entries.append(DiffEntry(f"{family} {_LABEL}", [Section(_LABEL, before, after)], [_LABEL]))
         return entries
 
     def markers(self) -> dict[str, Any]:
         """Return the desired addresses, also those that the node does not announce yet."""
-        return {MARKER: self._addresses} if self._addresses else {}
+        return {ANNOUNCED: self.addresses} if self.addresses else {}
 
     def withdraw(self, undos: list[Undo]) -> None:
         """Stop answering for the addresses that the node gives up. Raises ``NetfilterError``."""
         if not self._ending:
             return
         undos.append(Undo(_LABEL, self._undo_withdrawal))
-        kept = {announcement.address for announcement in self._desired if announcement in self._current}
+        kept = {announcement.address for announcement in {*self._desired} & {*self._current}}
         for announcement in self._ending:
             delete_announcement(announcement, keeps_route=announcement.address in kept)
         _settle_sysctls()
 
     def announce(self, undos: list[Undo]) -> None:
         """Begin to answer for the new addresses, and tell the neighbours. Raises ``NetfilterError``."""
+        if self._giving_way == GivingWay.AFTER_RULES:
+            self._give_way()
+        entries = {(announcement.address, announcement.link) for announcement in self._current}
         for place in self.beginning:
-            undos.append(Undo(_LABEL, partial(_undo_announcement, place)))
+            if (place.address, place.link) not in entries:
+                undos.append(Undo(_LABEL, partial(_undo_announcement, place)))
             try:
                 add_announcement(_announcement(place))
             except NetfilterError as error:
@@ -158,24 +182,22 @@ class AnnouncementPlan:
         if not self.beginning:
             return
         _settle_sysctls()
-        written = KernelState().read(ANNOUNCEMENTS)
+        written = set(KernelState().read(ANNOUNCEMENTS))
         for place in self.beginning:
-            try:
-                if _announcement(place) not in written:
-                    raise NetfilterError(f"the kernel does not answer for {place.address} on {place.link}. That needs "
-                                         f"Linux 5.0, and for IPv6 the right to set /proc/sys/{PROXY_NDP}")
-                tell_neighbours(place)
-            except NetfilterError as error:
-                self._refuse(str(error))
+            if _announcement(place) not in written:
+                self._refuse(f"the kernel does not answer for {place.address} on {place.link}. That needs Linux 5.0, "
+                             f"and for IPv6 the right to set /proc/sys/{PROXY_NDP}")
+        try:
+            tell_neighbours([place for place in self.beginning if _announcement(place) in written])
+        except NetfilterError as error:
+            self._refuse(str(error))
 
     def _undo_withdrawal(self, _notes: list[str]) -> list[str]:
         for announcement in self._ending:
             add_announcement(announcement)
         _settle_sysctls()
-        for address, link, _is_complete in self._ending:
-            if link:
-                with suppress(NetfilterError, KeyError):
-                    tell_neighbours(LinkAddress(address, link, self._node.read(NETWORK).links[link].mac))
+        with suppress(NetfilterError):
+            repeat_announcements()
         return [_LABEL]
 
 
@@ -186,12 +208,12 @@ def _undo_announcement(place: LinkAddress, _notes: list[str]) -> list[str]:
 
 
 def _announcement(place: LinkAddress) -> Announcement:
-    return Announcement(place.address, place.link)
+    has_source = ":" not in place.address and place.source != NO_SOURCE
+    return Announcement(place.address, place.link, source=place.source if has_source else "")
 
 
-def _line(announcement: Announcement) -> str:
-    return f"answer for {announcement.address}" + (
-        f" on {announcement.link}" if announcement.is_complete else " (incomplete)")
+def _line(announcement: Announcement, is_complete: bool) -> str:
+    return f"answer for {announcement.address}" + (f" on {announcement.link}" if is_complete else " (incomplete)")
 
 
 def _settle_sysctls() -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from ...finding import Message
@@ -18,12 +19,14 @@ from ...netfilter.kernel.programs import OtherProgram
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.listing import table_text
 from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
-from ...netfilter.nftables.own_table import FLOATING_IP_MODULE, TABLE, announced_in, part_of, with_part
+from ...netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, TABLE, announced_in, part_of, with_part
 from ...netfilter.nftables.summary import hash_tables
 from ...node_state.from_kernel import KernelState
+from ...node_state.state import NodeState
 from ...trace.compare.address_names import AddressName
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.rule_set import RuleSet
+from ..announced_addresses import note_addresses, noted_addresses
 from ..context import RunContext
 from ..dataplane import Dataplane, PlanSummary, Summarized
 from ..differences import Differences, summarize_kinds
@@ -107,10 +110,21 @@ class OwnTablePlan(NftablesPlan):
                  context: RunContext, address_names: _AddressNames) -> None:
         super().__init__(states, dataplane, context)
         self.module, self._address_names = module, address_names
-        families = list(self.tables) if module == FLOATING_IP_MODULE else []
-        addresses = [address for family in families for address in announced_in(self.tables[family].after)]
-        self.announcements = AnnouncementPlan(context.node, addresses, families, context.warn_instead_of_refusing(),
-                                              context.gives_way)
+        self.announcements = AnnouncementPlan(
+            context.node, self._announced(module, is_after=True), list(self.tables), context.warn_instead_of_refusing(),
+            context.giving_way, self._may_end(context.node))
+
+    def _announced(self, module: str, is_after: bool) -> list[str]:
+        return [address for plan in self.tables.values()
+                for address in announced_in(part_of(plan.after if is_after else plan.before, module))]
+
+    def _may_end(self, node: NodeState) -> Callable[[str], bool]:
+        """Return the test for the module's own announcements. Those of which nothing is known are floating IPs."""
+        of_egress = {*self._announced(EGRESS_MODULE, is_after=False),
+                     *(noted_addresses(EGRESS_MODULE) if node.is_live else ())}
+        if self.module == EGRESS_MODULE:
+            return of_egress.difference(self._announced(FLOATING_IP_MODULE, is_after=False)).__contains__
+        return lambda address: address not in of_egress
 
     def __bool__(self) -> bool:
         return super().__bool__() or bool(self.announcements)
@@ -169,8 +183,14 @@ class OwnTablePlan(NftablesPlan):
         """Write the tables and the announcements. Return the result of ``summarize``."""
         self.announcements.withdraw(undos)
         result = super().apply(summarize, undos)
+        undos.append(Undo(TABLE, partial(self._note_addresses, self._announced(self.module, is_after=False))))
+        self._note_addresses(self.announcements.addresses)
         self.announcements.announce(undos)
         return result
+
+    def _note_addresses(self, addresses: Sequence[str], _notes: Sequence[str] = ()) -> list[str]:
+        note_addresses(self.module, addresses, self.tables.keys())
+        return []
 
 
 def _may_stay(_chain: str) -> bool:

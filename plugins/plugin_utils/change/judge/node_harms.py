@@ -15,5 +15,5 @@ CAUSE_OF_KIND = {BRIDGE: Cause.EDIT, EXTERNAL_IP: Cause.CLAIM, OLDER: Cause.OLDE
 def title_of(harm: NodeHarm) -> str:
     """Return the title of its entry in the summary."""
     if harm.kind == ANSWERED:
-        return f"floating IP {harm.subject}"
+        return f"address {harm.subject}"
     return f"bridge {harm.subject}" if harm.kind == BRIDGE else harm.subject

@@ -16,6 +16,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from ansible.module_utils.common.validation import check_type_list
+from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.expectations.layout import valid_networks
 from ....module_utils.messages import first_names
@@ -44,6 +45,7 @@ class EgressEntry(NamedTuple):
     destinations: Sequence[str]
     #: Empty for ``keep``.
     address: str
+    announce: bool = False
 
     @classmethod
     def of(cls, given: Item) -> EgressEntry:
@@ -51,7 +53,8 @@ class EgressEntry(NamedTuple):
         address = "" if given["address"] == "keep" else plain(given["address"])
         networks = [str(ip_network(text.strip(), strict=False)) for text in check_type_list(given.get("to") or [])]
         return cls(given["from"], [network for network in networks or _EVERYWHERE
-                                   if not address or family(network) == family(address)], address)
+                                   if not address or family(network) == family(address)], address,
+                   boolean(given.get("announce") or False, strict=False))
 
     @property
     def network(self) -> str:
@@ -105,7 +108,7 @@ class EgressChecks:
     def addresses(self) -> list[str]:
         """Return the addresses that the node needs. Other checks can put a client into any network."""
         return sorted({entry.address for entry in self.entries
-                       if entry.address and (entry.network or entry in self.applying)})
+                       if entry.address and not entry.announce and (entry.network or entry in self.applying)})
 
     def add(self, network: Network, checks: Checks) -> None:
         """Give the node its addresses and the selected pods, and add the checks of each entry that applies."""
@@ -113,6 +116,9 @@ class EgressChecks:
             checks.left_out[f"{EGRESS}, because its value needs facts"].add(self.node.host)
         for address in self.addresses():
             network.add_source_address(self.node.name, address)
+        for entry in self.entries:
+            if entry.announce:
+                network.lead_to(self.node.name, entry.address, by_neighbours=True)
         for entry in self.applying:
             pods = self._pods_of(entry)
             for pod in pods:

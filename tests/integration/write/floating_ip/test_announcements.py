@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capt
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.announcements import ANNOUNCEMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import GivingWay
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.own_table.announcements import (
     AnnouncementPlan,
     missing_announcements,
@@ -122,7 +123,7 @@ def test_a_link_that_was_down_has_lost_its_announcements(link):
 
     def while_down():
         warnings = []
-        carry_out(ADDRESSES, warnings.append, gives_way=True)
+        carry_out(ADDRESSES, warnings.append, giving_way=GivingWay.BEFORE_PLAN)
         assert len(warnings) == 2
         assert missing_announcements(ADDRESSES) == [f"announcement of {address}" for address in ADDRESSES]
 
@@ -138,7 +139,7 @@ def test_healing_gives_way_to_a_machine_that_answers(link):
 
     def heal():
         warnings = []
-        carry_out([*ADDRESSES, "192.0.2.26"], warnings.append, gives_way=True)
+        carry_out([*ADDRESSES, "192.0.2.26"], warnings.append, giving_way=GivingWay.BEFORE_PLAN)
         assert warnings == [f"{address} is not announced while {link.mac(other)} answers for it"
                             for address in ADDRESSES]
         assert [announcement.address for announcement in KernelState().read(ANNOUNCEMENTS)] == ["192.0.2.26"]

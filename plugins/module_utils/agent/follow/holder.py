@@ -1,0 +1,134 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Keeps the neighbours informed about the addresses that the node announces.
+
+A router keeps the MAC that it has heard last. So the node repeats its claims for some seconds after each change, after
+each run, and after each claim of another machine. If two nodes hold an address for a while, the one that keeps it
+therefore has the last word. It also begins to answer as soon as a link returns, or the old holder has stopped.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections.abc import Mapping
+
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.neighbour_discovery import ClaimListener
+from ...netfilter.kernel.rtnetlink import link_condition
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.own_table import PREFIXES, announced_in
+from ...node_state.from_kernel import KernelState
+from ...node_state.parts.announcements import ANNOUNCEMENTS
+from ...reconcile.announced_addresses import noted_addresses
+from ...reconcile.context import GivingWay
+from ...reconcile.own_table.announcements import AnnouncementPlan, repeat_announcements
+from ..lock import LockedError, lock_time, locked
+from .loop import Loop
+
+#: Seconds: for how long claims are repeated, the pause between them, and that between two while nothing happens.
+_REPEATING_TIME, _REPEATING_PAUSE, _IDLE_PAUSE = 5.0, 1.0, 60.0
+#: The pause before the next attempt to answer for a missing address is this part of the time since the last change.
+_RETRY_PART, _SHORTEST_RETRY, _LONGEST_RETRY = 0.25, 0.2, 30.0
+#: The rules of a new pod come first.
+_LOOK_DELAY = 0.05
+
+
+class AddressHolder:
+    """Implements :class:`EventSource`."""
+
+    def __init__(self, loop: Loop) -> None:
+        self._loop = loop
+        #: MAC, carrier and its changes, for the link of each address for which the node answers.
+        self._held: Mapping[str, tuple[str, bool, int]] = {}
+        #: The addresses for which it should answer, and does not.
+        self._missing: set[str] = set()
+        self._lock_time, self._listener = -1, threading.Thread(target=self._listen, daemon=True, name="claims")
+        self._next_look = self._last_attempt = self._last_change = self._last_claim = self._repeats_until = -math.inf
+
+    def start(self) -> None:
+        """Do nothing. A node that announces no address listens to none."""
+
+    def stop(self) -> None:
+        """Do nothing."""
+
+    def look_soon(self) -> None:
+        """Note that a link or the rules may have changed."""
+        self._next_look = min(self._next_look, time.monotonic() + _LOOK_DELAY)
+
+    def seconds_until_due(self) -> float:
+        """Return the time until the next look or claim."""
+        return min(self._next_look, self._next_claim()) - time.monotonic()
+
+    def step(self) -> None:
+        """Look at the announcements, and repeat the claims, if that is due."""
+        now, last_run = time.monotonic(), self._lock_time
+        self._lock_time = lock_time(self._loop.state_dir)
+        if self._lock_time != last_run:
+            # Another node may have claimed an address in the same run, which was then rolled back.
+            self._next_look = self._last_change = now
+            self._repeats_until = now + _REPEATING_TIME
+        if self.seconds_until_due() > 0:
+            return
+        try:
+            if self._next_look <= now:
+                self._look(now)
+            if self._next_claim() <= now:
+                self._last_claim = now
+                repeat_announcements()
+        except NetfilterError as error:
+            self._next_look = now + _LONGEST_RETRY
+            self._loop.log(f"announcements: {error}")
+
+    def _next_claim(self) -> float:
+        if not self._held:
+            return math.inf
+        soon = self._last_claim + _REPEATING_PAUSE
+        return soon if soon < self._repeats_until else self._last_claim + _IDLE_PAUSE
+
+    def _look(self, now: float) -> None:
+        announcements = [entry for entry in KernelState().read(ANNOUNCEMENTS) if entry.is_complete]
+        links = {name: link_condition(name) for name in {announcement.link for announcement in announcements}}
+        held = {announcement.address: links[announcement.link] for announcement in announcements}
+        missing = {address for module in PREFIXES for address in noted_addresses(module)}.union(self._held) - {*held}
+        if held.items() - self._held.items():
+            self._repeats_until = now + _REPEATING_TIME
+        if held != self._held or missing - self._missing:
+            self._last_change = now
+        if held and self._listener.ident is None:
+            self._listener.start()
+        self._held, self._missing, self._next_look = held, missing, math.inf
+        if missing:
+            if now >= self._last_attempt + _SHORTEST_RETRY:
+                self._last_attempt = now
+                self._answer_again()
+            self._next_look = now + min(max((now - self._last_change) * _RETRY_PART, _SHORTEST_RETRY), _LONGEST_RETRY)
+
+    def _answer_again(self) -> None:
+        """Announce what the rules have, unless another machine holds it. Healing logs why it cannot be announced."""
+        try:
+            with locked(self._loop.state_dir, None, wait=0):
+                node = KernelState()
+                addresses = [address for family in node.families() for address in announced_in(node.own_table(family))]
+                plan = AnnouncementPlan(node, addresses, FAMILIES, lambda _warning: None, GivingWay.AFTER_RULES)
+                plan.announce([])
+        except LockedError:
+            return
+        for place in plan.beginning:
+            self._last_change = time.monotonic()
+            self._loop.log(f"{place.address} is announced on {place.link} again")
+
+    def _listen(self) -> None:
+        try:
+            claims = ClaimListener()
+        except OSError as error:
+            self._loop.log(f"the claims of other machines cannot be heard: {error}")
+            return
+        while True:
+            held = ((self._held.get(address), mac) for address, mac in claims.wait())
+            if any(link and link[0] != mac for link, mac in held):
+                with self._loop.changed:
+                    self._repeats_until = time.monotonic() + _REPEATING_TIME
+                    self._loop.changed.notify_all()
