@@ -145,8 +145,7 @@ def test_give_a_namespace_its_own_source_address_and_exempt_a_network(site):
     for number in (1, 2):
         site.add(f"node{number}", f"route 198.51.100.0/24 via {OUTSIDE}")
         site.add("client", f"route 10.244.{number}.0/24 via {node_address(number)}")
-        site.cleanup.callback(site.network[f"node{number}"].status, "ip", "address", "delete",
-                              f"192.0.2.2{number}/24", "dev", "eth0")
+    site.cleanup.callback(site.type, "ansible-playbook -i inventory.yml metal.nodenet.remove")
     site.show_pod("shop/cart", "pod1", "10.244.1.20")
     follow_blocks(site, [*recipe("Give a namespace its own source address"),
                          *recipe("Exempt a network from masquerading")])

@@ -72,9 +72,8 @@ class AnnouncementPlan:
         if giving_way == GivingWay.BEFORE_PLAN:
             self._give_way()
         self._desired = sorted(map(_announcement, (*kept, *self.beginning)))
-        staying = {(announcement.address, announcement.link) for announcement in self._desired}
-        self._ending = [announcement for announcement in self._current
-                        if (announcement.address, announcement.link) not in staying]
+        staying = _entries(self._desired)
+        self._ending = [announcement for announcement in self._current if announcement[:2] not in staying]
 
     def _places(self) -> list[LinkAddress]:
         if not (self.addresses and self._node.has(ANNOUNCEMENTS) and self._network):
@@ -92,8 +91,7 @@ class AnnouncementPlan:
         return self._node.read(NETWORK) if self._node.has(NETWORK) else None
 
     def _give_way(self) -> None:
-        answered = {(announcement.address, announcement.link) for announcement in self._current
-                    if announcement.is_complete}
+        answered = _entries(announcement for announcement in self._current if announcement.is_complete)
         places = [place for place in self.beginning if (place.address, place.link) not in answered]
         if places and self._network and self._node.is_live:
             taken = self._taken(self._network, places)
@@ -171,7 +169,7 @@ class AnnouncementPlan:
         """Begin to answer for the new addresses, and tell the neighbours. Raises ``NetfilterError``."""
         if self._giving_way == GivingWay.AFTER_RULES:
             self._give_way()
-        entries = {(announcement.address, announcement.link) for announcement in self._current}
+        entries = _entries(self._current)
         for place in self.beginning:
             if (place.address, place.link) not in entries:
                 undos.append(Undo(_LABEL, partial(_undo_announcement, place)))
@@ -210,6 +208,10 @@ def _undo_announcement(place: LinkAddress, _notes: list[str]) -> list[str]:
 def _announcement(place: LinkAddress) -> Announcement:
     has_source = ":" not in place.address and place.source != NO_SOURCE
     return Announcement(place.address, place.link, source=place.source if has_source else "")
+
+
+def _entries(announcements: Iterable[Announcement]) -> set[tuple[str, str]]:
+    return {(announcement.address, announcement.link) for announcement in announcements}
 
 
 def _line(announcement: Announcement, is_complete: bool) -> str:

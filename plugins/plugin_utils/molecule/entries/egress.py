@@ -114,11 +114,7 @@ class EgressChecks:
         """Give the node its addresses and the selected pods, and add the checks of each entry that applies."""
         if any(name.startswith(EGRESS) for name in self.node.variables.get(UNDEFINED, ())):
             checks.left_out[f"{EGRESS}, because its value needs facts"].add(self.node.host)
-        for address in self.addresses():
-            network.add_source_address(self.node.name, address)
-        for entry in self.entries:
-            if entry.announce:
-                network.lead_to(self.node.name, entry.address, by_neighbours=True)
+        self._add_addresses(network)
         for entry in self.applying:
             pods = self._pods_of(entry)
             for pod in pods:
@@ -135,6 +131,13 @@ class EgressChecks:
                            network.places[pod], f"tcp {server} {PORT}",
                            {"source": pod, "replies_from": [f"{server} {PORT}"],
                             "client_addresses": [entry.address or pod]})
+
+    def _add_addresses(self, network: Network) -> None:
+        for address in self.addresses():
+            network.add_source_address(self.node.name, address)
+        for entry in self.entries:
+            if entry.announce:
+                network.lead_to(self.node.name, entry.address, by_neighbours=True)
 
     def _routes(self, entry: EgressEntry, pods: Sequence[str]) -> Iterator[tuple[str, list[str]]]:
         """Yield some of the pods, each with networks for which an entry decides."""
