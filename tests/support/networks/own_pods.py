@@ -36,11 +36,17 @@ class OwnPods:
         self._listeners: dict[str, socket.socket] = {}
         for number, machine in self.nodes.items():
             machine.ip("addr", "add", f"192.0.2.3{number}/24", "dev", "eth0")
-            machine.ip("route", "add", "default", "via", ROUTER)
-            machine.ip("route", "add", f"10.244.{3 - number}.0/24", "via", f"192.0.2.1{3 - number}")
-            machine.iptables("-t", "nat", "-A", "POSTROUTING", "-s", "10.244.0.0/16", "!", "-d", "10.244.0.0/16",
-                             "-j", "MASQUERADE")
+            self.add_routes(number)
+            self.masquerade(number)
             self.start(f"kube-system/dns-{number}", number, 2)
+
+    def add_routes(self, node: int) -> None:
+        self.nodes[node].ip("route", "add", "default", "via", ROUTER)
+        self.nodes[node].ip("route", "add", f"10.244.{3 - node}.0/24", "via", f"192.0.2.1{3 - node}")
+
+    def masquerade(self, node: int) -> None:
+        self.nodes[node].iptables("-t", "nat", "-A", "POSTROUTING", "-s", "10.244.0.0/16", "!", "-d", "10.244.0.0/16",
+                                  "-j", "MASQUERADE")
 
     def start(self, name: str, node: int, last: int, shown: bool = True) -> Node:
         """Start a pod with the address 10.244.NODE.LAST."""
@@ -56,17 +62,20 @@ class OwnPods:
     def _kubelet_of(self, name: str) -> Kubelet:
         return next(kubelet for kubelet in self._kubelets.values() if name in kubelet.pods)
 
+    def pod(self, name: str) -> Node:
+        return self._kubelet_of(name).pods[name]
+
     def source_of(self, name: str) -> str:
         """Return the source that the router sees of a pod's new connection; empty if it fails."""
-        if not _connects(self._kubelet_of(name).pods[name], ROUTER):
+        if not _connects(self.pod(name), ROUTER):
             return ""
         connection, (source, _port) = self._server.accept()
         connection.close()
         return source
 
-    def reached(self, address: str = FLOATING_IP) -> str:
-        """Return the pod that gets a new connection of the router; empty if none does."""
-        if _connects(self.link.router, address):
+    def reached(self, address: str = FLOATING_IP, client: Node | None = None) -> str:
+        """Return the pod that gets a new connection, by default of the router; empty if none does."""
+        if _connects(client or self.link.router, address):
             for name, listener in self._listeners.items():
                 with contextlib.suppress(BlockingIOError):
                     listener.accept()[0].close()
