@@ -13,7 +13,8 @@ author:
   - the metal.nodenet authors (!UNKNOWN)
 description:
   - Gives the connections of some pods a source address of their own, or lets them keep the pod's address, for IPv4 and
-    IPv6. Connections to pods and to Services stay as they are, and so do those that are already open.
+    IPv6. Connections to pods and to Services stay as they are, and so do open TCP connections. When a pod gains or
+    loses an address, its UDP flows with another source are deleted.
   - It needs root, and C(nft) on the nodes that get rules. Each task replaces all earlier entries. The rules are gone
     after a reboot, unless the role C(metal.nodenet.node) writes them from C(node_egress).
   - The rules are in the nftables table C(nodenet), and come before the masquerading of any CNI. The module also works

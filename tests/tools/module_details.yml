@@ -174,11 +174,9 @@ calico_masq:
     - The module creates the chain C(cali-nat-outgoing) in the table nat, and its sets of IP pools.
     - A set of nftables cannot have a network inside another one. With O(dataplane=nftables), the module leaves out such
       a pool or host, which changes nothing for packets. Felix 3.32.1 would fail here.
-    - A UDP flow that begins while the rules are missing keeps the address of its pod. So when the module changes or
-      restores rules, it deletes the pools' UDP flows to the outside that have neither masquerading nor replies. A
-      killed run can leave them.
-    - Once an old O(nat_outgoing_address) is removed from the node, the next run deletes its UDP flows. That needs an
-      earlier run that has seen the address there.
+    - A UDP flow keeps its first source. So when the module changes or restores rules, it deletes the pools' UDP flows
+      to the outside that lack their new source. A flow that only loses its masquerading stays. A killed run can leave
+      flows.
     - Disabled pools are treated like enabled ones, as in Felix.
     - O(nat_outgoing_address) applies to IPv4 only. IPv6 packets get the address of the outgoing interface. Felix would
       fail here.
@@ -191,6 +189,7 @@ floating_ip:
     - After a successful update, the module deletes the connection-tracking flows of external addresses that were
       removed or mapped to another pod. It also deletes UDP flows to an external address that began before its rules
       existed.
+      When a pod gains or loses C(outgoing), its UDP flows with another source are deleted.
   options:
     exclusive:
       - The rest of this description also holds for M(metal.nodenet.calico_masq) and

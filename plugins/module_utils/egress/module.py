@@ -12,12 +12,10 @@ from ..cluster.input import cluster_objects, node_name_of
 from ..cluster.inside import ClusterAddresses, check_sources
 from ..cluster.own_node import find_own_node
 from ..felix.address_names import address_names
-from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.model import DesiredState
-from ..netfilter.nftables.egress_rules import KEEP, EgressRule, render_part, rules_in
+from ..netfilter.nftables.egress_rules import KEEP, EgressRule, render_part
 from ..netfilter.nftables.model import NftTable
 from ..netfilter.nftables.own_table import EGRESS_MODULE, with_announced
-from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.addresses import ADDRESSES
 from ..pods.cluster_pods import ClusterPods
@@ -129,31 +127,14 @@ def exported_pods(options: EgressOptions, objects: Sequence[Any]) -> dict[str, l
             for selector, pods in selected.items()}
 
 
-def stale_flows(family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:
-    """Select the UDP flows of the sources that lose an address. The next pod at such a source could continue them."""
-    old, new = _sources_by_address(before), _sources_by_address(after)
-    lost = {address: tuple(sorted(sources - new.get(address, set()))) for address, sources in sorted(old.items())}
-    return [FlowSelector(family, frozenset({address}), 0, frozenset(), f"egress address {address}",
-                         "their pods no longer have it", untranslated=True, masquerading=(sources, ()),
-                         released_addresses=frozenset({address})) for address, sources in lost.items() if sources]
-
-
-def _sources_by_address(table: NftTable | None) -> dict[str, set[str]]:
-    sources: dict[str, set[str]] = {}
-    for rule in rules_in(table):
-        if rule.address not in ("", KEEP):
-            sources.setdefault(rule.address, set()).update(networks_in(rule.sources))
-    return sources
-
-
 def _build(options: EgressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
     pods = PodLookup(EGRESS_MODULE, context)
     context.finish = pods.finish
     if not options.has_desired_state:
         context.node.facts[LISTED_EGRESS] = {}
-        return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, (), stale_flows, address_names=address_names)
+        return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, address_names=address_names)
     entries = _NodeEntries(options, objects, context, pods)
-    return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, stale_flows, address_names=address_names)
+    return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, address_names=address_names)
 
 
 def _detect(options: EgressOptions, context: RunContext, earlier: EarlierRuns,

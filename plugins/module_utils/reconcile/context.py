@@ -83,8 +83,8 @@ class RunContext:
         self.counts_flows_first = True
         #: Selectors whose flows the previous run has deleted. Nobody may have changed the rules since.
         self.cleaned_flows: Sequence[FlowSelector] = ()
-        #: Selects flows that can become stale without a change of rules, given the plans. A module's ``build`` sets it.
-        self.dead_flows: Callable[[Sequence[DataplanePlan]], list[FlowSelector]] = lambda _plans: []
+        #: Selects the flows to which all plans together give another source. A module's ``build`` sets it.
+        self.source_flows: Callable[[Sequence[DataplanePlan]], list[FlowSelector]] = lambda _plans: []
         #: Raises ``NetfilterError`` if a plan with changes must not be written. It is also called in check mode.
         self.check_harm: Callable[[RunPlan, RunContext], None] = lambda _plan, _context: None
         #: The module's part in the collection's own table, beside its main dataplane. A module's ``build`` can set it.

@@ -51,15 +51,21 @@ def finish_cleanup(selectors: Sequence[FlowSelector], cleaned: Sequence[FlowSele
 
 
 def merge_selectors(*groups: Iterable[FlowSelector]) -> list[FlowSelector]:
-    """Combine selectors. Of several for the same frontend, the last one counts."""
-    return list({frontend(one): one for group in groups for one in group}.values())
+    """Combine selectors. Of several for the same frontend, the last one counts. Changes of sources are joined."""
+    merged: dict[object, FlowSelector] = {}
+    for selector in (selector for group in groups for selector in group):
+        key = (selector.family, selector.service) if selector.sources else frontend(selector)
+        earlier = merged[key].sources if key in merged else None
+        merged[key] = selector._replace(sources=earlier.joined(selector.sources)) if (
+            earlier and selector.sources) else selector
+    return list(merged.values())
 
 
 def reported_selectors(selectors: Iterable[FlowSelector], flows: Sequence[Flow]) -> list[FlowSelector]:
     """Return the selectors for a result. Each floating IP has one for untranslated flows, which are rare."""
     missed = {flow.destination[0] for flow in flows if flow.is_untranslated_udp}
     return [selector for selector in selectors if not selector.untranslated or selector.addresses & missed
-            or (selector.masquerading and any(map(selector.has_wrong_source, flows)))]
+            or (selector.sources and any(map(selector.has_wrong_source, flows)))]
 
 
 def frontend(selector: FlowSelector) -> tuple[str, frozenset[str], int, bool]:
@@ -70,14 +76,14 @@ def frontend(selector: FlowSelector) -> tuple[str, frozenset[str], int, bool]:
 
 def _record(selectors: Sequence[FlowSelector], interrupted: bool) -> None:
     # If this fails, the run still deletes the flows. Only an interrupted run would leave some.
-    selectors = [selector for selector in selectors if not selector.masquerading]
+    selectors = [selector for selector in selectors if not selector.sources]
     write_runtime_file(_FILE, {"interrupted": interrupted,
                                "selectors": [_to_json(one) for one in selectors]} if selectors else {})
 
 
 def _to_json(selector: FlowSelector) -> dict[str, Any]:
     fields = {**selector._asdict(), **{name: sorted(getattr(selector, name)) for name in _SETS}}
-    del fields["masquerading"], fields["released_addresses"]
+    del fields["sources"]
     return fields
 
 

@@ -31,18 +31,18 @@ from .owner import PROXY_CHOICE, ProgramSearch, owner_of
 from .result import OTHER_PROGRAM, RunResult, describe_flows
 from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
 
-STALE_FLOWS = Code("stale-flows", DRIFT, "flows use removed endpoints, or a released NAT address",
+STALE_FLOWS = Code("stale-flows", DRIFT, "flows use removed endpoints",
                    "Review and write again, which deletes the flows")
 
 
 def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
               before_write: Callable[[], None], after_write: Callable[[RunResult], None],
-              dead_flows: Sequence[FlowSelector] = ()) -> RunResult:
+              source_flows: Callable[[], Sequence[FlowSelector]] = tuple) -> RunResult:
     """Carry out a plan, except in check mode.
 
     ``before_write`` is called before the first change. It raises an exception to prevent it. ``after_write`` is called
-    when the node has the new rules. If it raises an exception, they are undone. ``dead_flows`` are deleted even if the
-    plan is empty.
+    when the node has the new rules. If it raises an exception, they are undone. ``source_flows`` selects further
+    flows that the plan makes stale.
 
     Raises ``NetfilterError`` before anything is written, and ``ReconcileError`` afterwards. The message says whether
     the node has its old state again.
@@ -51,7 +51,7 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
     with timer.phase("plan"):
         if plan and options.expect_plan is not None:
             _check_hash(plan.summary().sha256, options.expect_plan)
-        stale = [*_stale_flows(plan), *dead_flows] if context.node.is_live else []
+        stale = _stale_flows(plan, source_flows) if context.node.is_live else []
     with timer.phase("flows"):
         # This also ensures, before anything is written, that the flows of this node can be read.
         flows = _flows_before_write(plan, stale, context)
@@ -69,9 +69,8 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
             result = RunResult(summary, plan.diff(), reported_selectors(stale, flows), flow_count, timer.timings)
             if not (changed and options.check_mode):
                 return result
-            fault = "have a source address that has left the node" if dead_flows else "lead to removed endpoints"
             differences = plan.differences() if plan else Differences(
-                cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows {fault}"))
+                cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows lead to removed endpoints"))
         result = result._replace(differences=differences, lockouts=lockouts)
         return with_traffic(result, own_traffic(plan, context), context) if context.with_traffic else result
 
@@ -145,16 +144,16 @@ def _check_hash(found: str, expected: str) -> None:
                              "written. Plan again and review the difference.")
 
 
-def _stale_flows(plan: RunPlan) -> list[FlowSelector]:
+def _stale_flows(plan: RunPlan, source_flows: Callable[[], Sequence[FlowSelector]]) -> list[FlowSelector]:
     """Select the flows that the changes make stale, and those that earlier runs have not deleted yet."""
     recorded = recorded_selectors()
     if not plan and not recorded:
         return []
     selectors = plan.stale_flows()
-    if not plan:
-        frontends = set(map(frontend, recorded))
-        selectors = [one for one in selectors if frontend(one) in frontends]
-    return merge_selectors(recorded, selectors)
+    if plan:
+        return merge_selectors(recorded, selectors, source_flows())
+    frontends = set(map(frontend, recorded))
+    return merge_selectors(recorded, (selector for selector in selectors if frontend(selector) in frontends))
 
 
 def _delete_stale_flows(selectors: Sequence[FlowSelector], cleaned: Sequence[FlowSelector]) -> int:

@@ -62,7 +62,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         check_plans(plans)
         result = reconcile(run_plan(plans, context), dataplane.other_programs, context,
                            before_write, lambda written: after_write(written._replace(plans=plans)),
-                           context.dead_flows(plans))
+                           lambda: context.source_flows(plans))
         return context.finish(result._replace(plans=plans))
     finally:
         context.warnings[:] = dict.fromkeys((*dataplane.warnings, *context.warnings))

@@ -13,7 +13,6 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
-from ...egress import module as egress
 from ...felix.floating_ips.chains import mappings_in, stale_flows_between
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
@@ -141,7 +140,7 @@ def plan_egress(node: NodeState, texts: Mapping[str, str | None], pods: Sequence
 
     parts = {family: with_sources(part, partial(sources_of, family))
              for family, part in parts_in(texts, EGRESS_MODULE).items()}
-    dataplane = OwnTableDataplane(EGRESS_MODULE, parts.get, stale_flows=egress.stale_flows)
+    dataplane = OwnTableDataplane(EGRESS_MODULE, parts.get)
     plan = dataplane.plan(_context(node))
     return OwnPartStep(dataplane, plan, plan.stale_flows() if plan else [], is_early=True)
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from ...felix import names
 from ...felix.floating_ips.chains import stale_flows_between
+from ...felix.masquerade.flows import in_nftables, pool_flows
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
@@ -109,6 +110,8 @@ def plan_parts(node: NodeState, saved: Mapping[str, NftTable], modules: Collecti
         plan = plans[family] = plan_part(now, part, tool.label(family))
         restored = [*floating_ip_rules(plan.after), *iptables_floating_ips.get(family, ())]
         stale += stale_flows_between(floating_ip_rules(now), restored, family)
+        if "calico_masq" in modules:
+            stale += pool_flows(node, family, in_nftables(plan.before), in_nftables(plan.after))
     return PartStep(tool, modules, plans, stale)
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple, Union
 
 from ...felix import names as felix_names
 from ...felix.floating_ips.chains import stale_flows_between
+from ...felix.masquerade import flows as masquerade
 from ...kube_proxy.iptables.stale_flows import stale_flows
 from ...messages import join_first
 from ...netfilter.diff_entry import DiffEntry
@@ -193,8 +194,17 @@ def _plan_family(node: NodeState, tools: IptablesTools, snapshot: FamilySnapshot
     ordered = sorted(current.values(), key=lambda one: one.tool.backend in snapshot.tables)
     for one in ordered:
         own_changes = [change for change in changes if one is (ordered[0] if change.before else ordered[-1])]
-        yield _plan_step(owned, one, snapshot.tables.get(one.tool.backend, {}), own_changes, node,
-                         nftables_floating_ips)
+        saved = snapshot.tables.get(one.tool.backend, {})
+        step = _plan_step(owned, one, saved, own_changes, node, nftables_floating_ips)
+        yield step._replace(stale_flows=[*step.stale_flows, *_flows_of_pools(owned, one, saved, snapshot, node)])
+
+
+def _flows_of_pools(owned: OwnedState, current: CurrentRules, saved: Tables, snapshot: FamilySnapshot,
+                    node: NodeState) -> list[FlowSelector]:
+    if felix_names.set_name(owned.family, felix_names.MASQ_POOLS) not in owned.sets:
+        return []
+    now = masquerade.in_iptables(current.dump.tables, node.sets(sorted(owned.sets), needed=False))
+    return masquerade.pool_flows(node, owned.family, now, masquerade.in_iptables(saved, snapshot.sets))
 
 
 def _exists(owned: OwnedState, current: Iterable[CurrentRules], node: NodeState) -> bool:

@@ -46,7 +46,7 @@ def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
         return keeping_flows(selectors, floating_ips) if options.conntrack_cleanup else []
 
     return OwnTableDataplane(FLOATING_IP_MODULE, desired, stale_flows=stale_flows, families=families,
-                             address_names=address_names)
+                             address_names=address_names, corrects_sources=options.conntrack_cleanup)
 
 
 def _check_outgoing(floating_ips: Sequence[FloatingIP], inside: ClusterAddresses, context: RunContext) -> None:

@@ -12,7 +12,6 @@ import re
 from collections.abc import Iterable, Sequence
 
 from ...messages import short_repr
-from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.model import IPV4
 from ...netfilter.rules.addresses import Network
 from .. import names, shared_chains
@@ -50,17 +49,6 @@ def desired_rules(pools: Iterable[Pool], options: MasqueradeOptions, family: str
 def absent_rules(family: str) -> ManagerRules:
     """Return the absent state of one family, without the chains and sets of any Calico version."""
     return ManagerRules(family, "nat", _OWNED_CHAINS, shared=_shared(), owned_sets=_owned_sets(family, all_hosts=True))
-
-
-def unmasqueraded_flows(pools: Iterable[Pool], options: MasqueradeOptions, family: str) -> list[FlowSelector]:
-    """Return the selector of the flows that began without the rules. The kernel translates only a first packet."""
-    own = [pool for pool in pools if pool.network.family == family]
-    masqueraded = tuple(pool.network.text for pool in own if pool.masquerade)
-    if not masqueraded or options.state != "present" or options.bpf:
-        return []
-    return [FlowSelector(family, frozenset(), 0, frozenset(), "pods of the pools",
-                         "flows that began before their rules are not masqueraded", untranslated=True,
-                         masquerading=(masqueraded, tuple(pool.network.text for pool in own if not pool.lb_only)))]
 
 
 def settings_in(rules: Iterable[str]) -> dict[str, str]:

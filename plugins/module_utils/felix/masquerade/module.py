@@ -27,9 +27,9 @@ from ..module import Manager
 from ..options import POOLS_AND_HOSTS, MasqueradeOptions
 from ..parameter import Sign
 from ..unread import advice_for_last_entry, has_rule, refuse_loss, set_members
-from .chains import absent_rules, desired_rules, unmasqueraded_flows
+from .chains import absent_rules, desired_rules
+from .flows import planned_flows
 from .objects import read_hosts
-from .released_addresses import released_flows
 
 _NO_MASQUERADING = "This run would stop all masquerading"
 _EMPTY_LIST = "pools: the list is empty"
@@ -68,10 +68,8 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
         all_hosts = [*hosts, *external] if family == IPV4 else hosts
         return desired_rules(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
-    flows = partial(unmasqueraded_flows, pools, options)
-    context.dead_flows = partial(released_flows, flows(IPV4), options.nat_outgoing_address, context)
-    return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools,
-                   stale_flows=(lambda _tables, state: flows(state.family), lambda family, *_tables: flows(family)))
+    context.source_flows = partial(planned_flows, context.node)
+    return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
 
 
 def _needs_pools(options: MasqueradeOptions, context: RunContext) -> bool:

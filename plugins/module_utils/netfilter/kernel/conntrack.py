@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Find and delete stale flows: connection tracking entries that lead to removed endpoints.
+"""Find and delete stale flows: tracked connections that lead to removed endpoints, or have a wrong source.
 
 This uses netlink, like kube-proxy 1.36. One request lists all flows, and one deletes each stale flow. The ``conntrack``
 tool would need one process per address and endpoint, and it is not installed on all nodes.
@@ -15,12 +15,13 @@ import socket
 import struct
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from functools import lru_cache
-from ipaddress import ip_address, ip_network
+from ipaddress import ip_address
 from typing import NamedTuple
 
-from ..errors import FlowError
+from ..errors import FlowError, NetfilterError
 from ..model import IPV4, IPV6
+from ..source_flows import FlowEnds, SourceChange
+from .interfaces import local_routes
 from .netlink import NETLINK_NETFILTER, Netlink, attribute, attributes
 
 UDP = 17
@@ -37,6 +38,10 @@ _WORKS = {6: _ASSURED, UDP: 0}
 #: The attribute with the protocol of a UDP flow.
 _IS_UDP = attribute(1, bytes([UDP]))
 _NESTED = 0x8000
+_CTA_FILTER, _BY_PROTOCOL = 25, 0x8
+#: With these attributes, Linux 5.8 and later list only UDP flows. Older kernels ignore them.
+_ONLY_UDP = (attribute(_CTA_TUPLE_ORIG | _NESTED, attribute(2 | _NESTED, _IS_UDP))
+             + attribute(_CTA_FILTER | _NESTED, attribute(1, struct.pack("=I", _BY_PROTOCOL))))
 _FAMILY = {IPV4: socket.AF_INET, IPV6: socket.AF_INET6}
 
 
@@ -57,27 +62,26 @@ class FlowSelector(NamedTuple):
     terminating: frozenset[Endpoint] = frozenset()
     #: Select only the UDP flows, to any port, whose destination is not translated. They began before the rule for it.
     untranslated: bool = False
-    #: Instead of a frontend: the networks whose pods are masqueraded, and those to which they are not.
-    masquerading: tuple[tuple[str, ...], tuple[str, ...]] | None = None
-    #: With ``masquerading``: select the flows that have one of these sources, instead of those with their pod's.
-    released_addresses: frozenset[str] = frozenset()
+    #: Instead of a frontend: select the UDP flows to which this change gives another source.
+    sources: SourceChange | None = None
 
     def has_wrong_source(self, flow: Flow) -> bool:
-        """Return whether a UDP flow that the rules would masquerade has a source to which no reply comes."""
-        if self.released_addresses:
-            is_dead = flow.reply_destination[0] in self.released_addresses
-        else:
-            # It began before the rule. If it gets replies, it works as it is.
-            is_dead = not flow.answered and flow.reply_destination == flow.source
-        if not self.masquerading or flow.protocol != UDP or not is_dead:
+        """Return whether ``sources`` selects a flow, provided that it leaves the node."""
+        if self.sources is None or (flow.family, flow.protocol) != (self.family, UDP):
             return False
-        pools, excluded = self.masquerading  # pylint: disable=unpacking-non-sequence
-        return _is_in(flow.source[0], pools) and not _is_in(flow.reply_source[0], excluded)
+        return self.sources.is_stale(FlowEnds(flow.source[0], flow.reply_destination[0], flow.reply_source[0],
+                                              flow.reply_source != flow.destination, flow.answered))
 
     @property
     def protocol_name(self) -> str:
         """``udp`` or ``any``."""
         return "udp" if self.port or self.untranslated else "any"
+
+
+def wrong_sources(family: str, subject: str, change: SourceChange) -> FlowSelector:
+    """Return the selector for a change of the rules that choose sources. ``subject`` is shown to the user."""
+    return FlowSelector(family, frozenset(), 0, frozenset(), subject, "the rules give these flows another source",
+                        untranslated=True, sources=change)
 
 
 class Flow(NamedTuple):
@@ -151,17 +155,38 @@ def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
     """Return all selected flows. Raises ``FlowError``."""
     flows: list[Flow] = []
     for family in dict.fromkeys(selector.family for selector in selectors):
-        if own := [selector for selector in selectors if selector.family == family and not selector.masquerading]:
-            flows += _selected_flows(family, own)
-    for selector in selectors:
-        if selector.masquerading:
-            flows += filter(selector.has_wrong_source, list_flows(selector.family, _IS_UDP))
+        own = [selector for selector in selectors if selector.family == family]
+        if of_frontends := [selector for selector in own if not selector.sources]:
+            flows += _selected_flows(family, of_frontends)
+        if of_sources := [selector for selector in own if selector.sources]:
+            flows += _leaving(_with_wrong_source(family, of_sources))
     return flows
 
 
-@lru_cache(maxsize=4096)
-def _is_in(address: str, networks: tuple[str, ...]) -> bool:
-    return any(ip_address(address) in ip_network(network, strict=False) for network in networks)
+def _with_wrong_source(family: str, selectors: Sequence[FlowSelector]) -> list[Flow]:
+    match_path = _path_pattern(family, with_client=True).match
+    unselected: set[tuple[bytes, ...] | None] = set()
+    flows = []
+    for message in _dump_flows(family, _ONLY_UDP):
+        match = match_path(message, _NFGENMSG.size)
+        path = match.groups() if match else None
+        if path in unselected or _IS_UDP not in message or (flow := _parse_flow(family, message)) is None:
+            continue
+        if any(selector.has_wrong_source(flow) for selector in selectors):
+            flows.append(flow)
+        elif path:
+            unselected.add(path)
+    return flows
+
+
+def _leaving(flows: Sequence[Flow]) -> list[Flow]:
+    """Return the flows that go to a single other host."""
+    try:
+        own = {route.address for is_broadcast in (False, True) for route in local_routes(is_broadcast)} if flows else ()
+    except NetfilterError as error:
+        raise FlowError(str(error)) from None
+    return [flow for flow in flows if (receiver := flow.reply_source[0]) not in own
+            and receiver != "255.255.255.255" and not ip_address(receiver).is_multicast]
 
 
 def _selected_flows(family: str, selectors: Sequence[FlowSelector]) -> list[Flow]:
@@ -267,10 +292,10 @@ def find_flow(link: Netlink, family: str, protocol: int, source: Endpoint, desti
     return _parse_flow(family, answer[0])
 
 
-def _dump_flows(family: str) -> list[bytes]:
+def _dump_flows(family: str, selection: bytes = b"") -> list[bytes]:
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            return link.dump(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0))
+            return link.dump(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0) + selection)
     except OSError as error:
         raise FlowError(f"{family}: the kernel's connection tracking table could not be read: {error}") from None
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from ipaddress import ip_address, ip_network, summarize_address_range
@@ -89,16 +90,30 @@ def duration(seconds: int) -> str:
 
 def address_set(texts: Iterable[str]) -> str:
     """Return the match for a list of addresses, networks and ranges: sorted, and adjacent ones merged."""
-    merged: list[list[int]] = []
     texts = list(texts)
+    bits = 128 if ":" in texts[0] else 32
+    spelled = ", ".join(_spell_range(first, last, bits) for first, last in _merged(texts))
+    return f"{{ {spelled} }}" if len(texts) > 1 else spelled
+
+
+def _merged(texts: Iterable[str]) -> list[list[int]]:
+    merged: list[list[int]] = []
     for first, last in sorted(map(_range, texts)):
         if merged and first <= merged[-1][1] + 1:
             merged[-1][1] = max(merged[-1][1], last)
         else:
             merged.append([first, last])
-    bits = 128 if ":" in texts[0] else 32
-    spelled = ", ".join(_spell_range(first, last, bits) for first, last in merged)
-    return f"{{ {spelled} }}" if len(texts) > 1 else spelled
+    return merged
+
+
+def has_address(texts: tuple[str, ...], address: str) -> bool:
+    """Return whether some addresses, networks and ranges have an address of their family."""
+    return bisect_right(_bounds(texts), _range(address)[0]) % 2 == 1
+
+
+@lru_cache(_REMEMBERED)
+def _bounds(texts: tuple[str, ...]) -> list[int]:
+    return [bound for first, last in _merged(texts) for bound in (first, last + 1)]
 
 
 def networks_in(texts: Iterable[str]) -> list[str]:

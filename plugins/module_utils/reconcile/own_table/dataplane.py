@@ -13,7 +13,7 @@ from typing import Any
 
 from ...finding import Message
 from ...netfilter.diff_entry import DiffEntry
-from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.conntrack import FlowSelector, wrong_sources
 from ...netfilter.kernel.nft import Nft
 from ...netfilter.kernel.programs import OtherProgram
 from ...netfilter.model import FAMILIES
@@ -21,6 +21,7 @@ from ...netfilter.nftables.listing import table_text
 from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
 from ...netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, TABLE, announced_in, part_of, with_part
 from ...netfilter.nftables.summary import hash_tables
+from ...netfilter.source_flows import SourceChange, entry_chains
 from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
 from ...trace.compare.address_names import AddressName
@@ -58,6 +59,8 @@ class OwnTableDataplane:
     #: No other program writes this table.
     other_programs: Callable[[], Sequence[OtherProgram]] = tuple
     replaces: Dataplane | None = None
+    #: Whether the UDP flows that get another source are deleted.
+    corrects_sources: bool = True
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""
@@ -100,7 +103,14 @@ class OwnTableDataplane:
 
     def _whole_table(self) -> NftablesDataplane:
         return NftablesDataplane(TABLE, lambda family, _current: self.desired(family) or EMPTY_TABLE, _may_stay,
-                                 lambda _text: "", self.other_programs, self.warnings, self.stale_flows)
+                                 lambda _text: "", self.other_programs, self.warnings, self._all_stale_flows)
+
+    def _all_stale_flows(self, family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:
+        selectors = self.stale_flows(family, before, after)
+        change = SourceChange(entry_chains(before), entry_chains(after))
+        if self.corrects_sources and change.before != change.after:
+            return [*selectors, wrong_sources(family, f"pods of {self.module}", change)]
+        return selectors
 
 
 class OwnTablePlan(NftablesPlan):

@@ -64,29 +64,19 @@ def test_masquerade_options_change_the_source_address(network: PodNetwork) -> No
 
 
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
-@pytest.mark.parametrize("leaves_first", [False, True])
-def test_only_udp_flows_with_a_released_nat_address_are_deleted(nft_node: Node, dataplane: str,
-                                                                leaves_first: bool) -> None:
+def test_only_udp_flows_with_another_source_than_a_new_nat_address_are_deleted(nft_node: Node, dataplane: str) -> None:
     def deleted(address: str, check: bool = False) -> int:
         result = nft_node.module(check, calico_masq, pools=[INSIDE], dataplane=dataplane, nat_outgoing_address=address)
         return int(result["plan"]["flows"]["removed"])
 
-    routed, old, pod = "203.0.113.1", "192.0.2.21", "10.244.1.5"
-    deleted(routed)
-    if leaves_first:
-        nft_node.ip("addr", "add", old, "dev", "eth0")
+    old, pod = "192.0.2.21", "10.244.1.5"
     deleted(old)
-    flows = [("udp", pod, CLIENT, old), ("tcp", pod, CLIENT, old), ("udp", pod, CLIENT, routed),
+    flows = [("udp", pod, CLIENT, old), ("tcp", pod, CLIENT, old), ("udp", pod, CLIENT, NODE),
              ("udp", "172.17.0.2", CLIENT, old), ("udp", pod, pod, old), ("udp", pod, CLIENT, "203.0.113.2")]
     for port, (protocol, source, destination, new_source) in enumerate(flows, 1):
         state = ["--state", "ESTABLISHED"] if protocol == "tcp" else []
         nft_node.exec("conntrack", "-I", "-p", protocol, "-s", source, "-d", destination, "--sport", str(port),
                       "--dport", "514", "-t", "300", "--src-nat", new_source, *state)
-    if not leaves_first:
-        # Only the rule that the next run replaces tells about this address.
-        nft_node.ip("addr", "add", old, "dev", "eth0")
-        assert deleted(NODE) == 0
-    nft_node.ip("addr", "del", f"{old}/32", "dev", "eth0")
-    assert [deleted(NODE, check=True), deleted(NODE), deleted(NODE)] == [1, 1, 0]
+    assert [deleted(old), deleted(NODE, check=True), deleted(NODE), deleted(NODE)] == [0, 2, 2, 0]
     left = nft_node.exec("conntrack", "-L")
-    assert [port for port in range(7) if f" sport={port} " in left] == [2, 3, 4, 5, 6]
+    assert [port for port in range(7) if f" sport={port} " in left] == [2, 3, 4, 5]

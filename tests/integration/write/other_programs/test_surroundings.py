@@ -142,7 +142,7 @@ def test_a_saved_firewall_is_named_until_it_is_cured(nft_node, tmp_path):
 
 
 @pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
-def test_only_flows_that_lack_masquerading_and_replies_are_deleted(nft_node, dataplane):
+def test_only_flows_that_lack_their_masquerading_are_deleted(nft_node, dataplane):
     def add(port, source, destination, *options):
         nft_node.exec("conntrack", "-I", "-p", "udp", "-s", source, "-d", destination, "--sport", str(port),
                       "--dport", "514", "-t", "300", *options)
@@ -155,5 +155,5 @@ def test_only_flows_that_lack_masquerading_and_replies_are_deleted(nft_node, dat
     add(6, "10.244.1.5", "192.0.2.1", "--src-nat", "192.0.2.11")
     result = nft_node.run_module(calico_masq, {"pools": POOLS, "dataplane": dataplane})
     left = nft_node.exec("conntrack", "-L") + nft_node.exec("conntrack", "-L", "-f", "ipv6")
-    assert [port for port in range(7) if f" sport={port} " in left] == [3, 4, 5, 6]
-    assert result["plan"]["flows"]["removed"] == len(result["stale_flows"]) == 2
+    assert [port for port in range(7) if f" sport={port} " in left] == [3, 4, 6]
+    assert (result["plan"]["flows"]["removed"], len(result["stale_flows"])) == (3, 2)
