@@ -17,8 +17,9 @@ description:
     loses an address, its UDP flows with another source are deleted.
   - It needs root, and C(nft) on the nodes that get rules. Each task replaces all earlier entries. The rules are gone
     after a reboot, unless the role C(metal.nodenet.node) writes them from C(node_egress).
-  - The rules are in the nftables table C(nodenet), and come before the masquerading of any CNI. The module also works
-    beside a running Felix. A floating IP with C(outgoing) comes before all entries.
+  - The rules are in the nftables table C(nodenet), and come before the masquerading that CNIs do in iptables or
+    nftables, but not before eBPF programs. The module also works beside a running Felix. A floating IP with
+    C(outgoing) comes before all entries.
   - There is no gateway and no tunnel. Each node translates the connections of its own pods, so for several nodes, give
     each host its own address.
   - The manual has the details of each option and result, in C(docs/modules/egress_nat.md).

@@ -44,7 +44,7 @@ from .moved_pods import POD_MOVED
 
 EGRESS_ADDRESS_LOST = Code(
     "egress-address-lost", BROKEN, "the node has pods of an egress entry, and lacks the entry's address",
-    "Give the node that address again, or correct the entry in node_egress")
+    "Give the node that address again if no other node has it, or correct the entry in node_egress")
 
 #: A rule has the addresses of single pods. A larger network is an edit.
 _MOST_ADDRESSES = 4096

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from ..diagnosis.cause import NOT_DIAGNOSED
 from ..diagnosis.check import failure_of
 from ..diagnosis.checks.absent_pods import FLOATING_IP_DEAD
-from ..diagnosis.summary import Summary
+from ..diagnosis.summary import Fact, Summary
 from ..felix import names
 from ..felix.address_names import rules_of_chain
 from ..felix.effects.judge import node_effects
@@ -35,6 +35,8 @@ FLOATING_IP_UNREACHABLE = Code(
     "floating-ip-unreachable", BROKEN, "the node stops all connections of clients outside to a floating IP",
     "Let the connections to its pod pass the rule that the message names. In the chain FORWARD, their destination is "
     "the address of the pod")
+#: The topic of ``NodeAddresses`` in a summary.
+ADDRESSES_TOPIC = "used_addresses"
 _CHAINS_OF_ENTRIES = (names.NAT_OUTGOING, names.FIP_DNAT, names.CIDR_BLOCK)
 
 
@@ -93,6 +95,9 @@ def _with_remote_pods(node: NodeState, change: RulesChange) -> Iterator[str]:
 
 
 def _summarize(node: NodeState, effects: NodeEffects, failing: Collection[str], summary: Summary) -> None:
+    used, links = effects.addresses
+    if used or links:
+        Fact(ADDRESSES_TOPIC, [[[address.kind.value, *address[1:]] for address in used], links]).add_to(summary)
     for family in node.families():
         fact = floating_fact(node, family, effects, failing)
         if any(fact.value):

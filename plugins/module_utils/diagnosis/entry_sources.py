@@ -45,4 +45,5 @@ def entry_source_cause(view: NodeView, branch: Branch, if_kept: Status) -> Cause
         return Cause(SOURCE_OF_ENTRY, text, step, outcome=Status.WORKS)
     is_local = intersect(branch.packets.source, view.rules.local)
     return lost._replace(text=f"{text}, but {lost.text}", fix=(
-        SOURCE_OF_ENTRY.fix if is_local else "Give the node that address again, or correct the entry in node_egress"))
+        SOURCE_OF_ENTRY.fix if is_local else
+        "Give the node that address again if no other node has it, or correct the entry in node_egress"))

@@ -24,10 +24,12 @@ from ..netfilter.kernel.routes import PAIRS
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, place_towards
 from ..node_state.parts.network import NETWORK, Network
+from ..node_state.parts.sysctls import sysctl_part
 from ..node_state.state import NodeState
 
 #: The key of these answers in an outlook, and among the facts of a node state.
 LINK_ANSWERS = "link_answers"
+_ARP_IGNORE = sysctl_part("net/ipv4/conf/all/arp_ignore")
 
 
 class LinkAnswer(NamedTuple):
@@ -97,7 +99,20 @@ def _open_place(node: NodeState, address: str) -> LinkAddress | None:
     place = place_in_subnet(network, address)
     if not place or network.links[place.link].is_down or ip_address(address).is_link_local:
         return None
-    return None if address in node.addresses() else place
+    return None if answers_for_own(node, address, place.link) else place
+
+
+def answers_for_own(node: NodeState, address: str, link: str) -> bool:
+    """Return whether the node has an address, and answers for it on a link.
+
+    A link answers neighbour solicitations only for its own addresses. It answers ARP for all, unless ``arp_ignore`` is
+    set, as by kube-proxy's ``strictARP``.
+    """
+    if address not in node.addresses():
+        return False
+    if any(text.startswith(f"{address}/") for text in node.read(NETWORK).links[link].addresses):
+        return True
+    return ":" not in address and node.read(_ARP_IGNORE) not in ("1", "2")
 
 
 def _other_machines(network: Network, places: Sequence[LinkAddress],
@@ -118,7 +133,9 @@ def _own_macs(network: Network, name: str) -> list[str]:
 
 def _is_routed(node: NodeState, place: LinkAddress) -> bool:
     network, family, address = node.read(NETWORK), str(family_of(place.address)), ip_address(place.address)
-    if any(route.network == f"{place.address}/{address.max_prefixlen}" for route in network.routes.get(family, ())):
+    # The kernel has such a route for each address of the node.
+    if place.address not in node.addresses() and any(route.network == f"{place.address}/{address.max_prefixlen}"
+                                                     for route in network.routes.get(family, ())):
         return True
     with suppress(NetfilterError):
         clients = {flow.source[0] for flow in list_flows(family, address.packed)

@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from ...messages import one_line
 from ...netfilter.errors import NetfilterError
+from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
 from ...reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS
 from ...trace.compare.chosen_sources import SourceChoices
@@ -34,11 +35,14 @@ from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intend
 from .joint_traces import JointTraces
 from .outcomes import GradedWay, WayGrade, certain_misses
 from .programs import author_of, is_of_policy
-from .records import EffectKind, EffectState, EntryEffect, NodeEffects, PodStop
+from .records import EffectKind, EffectState, EntryEffect, NodeAddresses, NodeEffects, PodStop
+from .replies import Replies, link_addresses
 from .sources import kind_of, traced_choices
 from .traced_node import TracedNode
 
 _NO_LINKS = "the node has no route on which its packets could leave"
+#: The links that show a dataplane whose programs can take packets past all rules.
+EBPF_LINKS = {"cilium_host": "Cilium", "bpfin.cali": "Calico"}
 _WITH_SOURCES = (EffectKind.FLOATING_IP, EffectKind.EGRESS)
 _WORST_FIRST = (EffectState.WITHOUT_EFFECT, EffectState.UNKNOWN, EffectState.IN_EFFECT)
 
@@ -63,9 +67,13 @@ def node_effects(node: NodeState, changes: Sequence[RulesChange], sysctls: Seque
     that the run sets to 1.
     """
     families = [_of_family(node, change, sysctls) for change in changes]
+    addresses = NodeAddresses([used for family in families for used in family.addresses.used])
+    with suppress(NetfilterError):
+        # Without the links, the effects of the node's own entries are unknown.
+        addresses = addresses._replace(links=link_addresses(node))
     return NodeEffects([effect for family in families for effect in family.entries],
                        [stop for family in families for stop in family.stops_before],
-                       [stop for family in families for stop in family.stops_after])
+                       [stop for family in families for stop in family.stops_after], addresses)
 
 
 def effects_of_kind(node: NodeState, rules: Iterable[RuleSet], kind: EffectKind) -> list[EntryEffect]:
@@ -85,14 +93,17 @@ def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str],
         before = after = _side(traced, traced.rules.after, entries)
         if traced.rules.before is not traced.rules.after:
             before = _side(traced, traced.rules.before, CalicoEntries.of(change.before), after)
-        effects = [] if only_kind in _WITH_SOURCES else list(_of_networks(traced, before, after))
+        replies = Replies(node, traced, entries)
+        effects = [] if only_kind in _WITH_SOURCES else list(_of_networks(traced, before, after, replies))
         if only_kind in (None, EffectKind.FLOATING_IP):
             effects += floating_ip_effects(node, traced, entries, None if before is after else before.entries)
         if choices.all and only_kind in (None, *_WITH_SOURCES):
-            effects = _with_sources(effects, traced, choices, after)
+            effects = _with_sources(effects, traced, choices, after, replies, SourceChoices(change.before))
         stops = [] if only_kind else list(_pod_stops(traced, after))
-        return NodeEffects([_with_gaps(effect, traced) for effect in effects],
-                           stops if before is after else list(_pod_stops(traced, before)), stops)
+        gaps = [*traced.rules.gaps, *_hidden_dataplanes(node)]
+        return NodeEffects([_with_gaps(effect, gaps) for effect in effects],
+                           stops if before is after else list(_pod_stops(traced, before)), stops,
+                           NodeAddresses([*replies.used, *replies.without_source()]))
     except NetfilterError as error:
         return _unknown(entries, choices, change.after.family, one_line(error))
 
@@ -103,15 +114,16 @@ def _unknown(entries: CalicoEntries, choices: SourceChoices, family: str, reason
 
 
 def _with_sources(effects: Sequence[EntryEffect], traced: TracedNode, choices: SourceChoices,
-                  side: _Side) -> list[EntryEffect]:
+                  side: _Side, replies: Replies, old_choices: SourceChoices) -> list[EntryEffect]:
     """Add the egress entries that have pods on the node. A floating IP gets the worse of its two directions."""
-    egress = []
+    egress, old = [], {(choice.entry, choice.address) for choice in old_choices.all}
     outgoing: dict[tuple[EffectKind, str], EntryEffect] = {}
     for choice, obstacle, ways in traced_choices(traced, choices):
         effect = EntryEffect(kind_of(choice), choice.entry, side.rules.family, EffectState.UNKNOWN)
         effect = _judged(effect, ways, traced, side)
         if obstacle:
             effect = effect._replace(state=EffectState.WITHOUT_EFFECT, reason=obstacle, is_unused=False)
+        effect = replies.checked(effect, ways, (choice.entry, choice.address) not in old)
         if effect.kind == EffectKind.EGRESS:
             egress.append(effect)
         elif not effect.is_unused:
@@ -120,9 +132,12 @@ def _with_sources(effects: Sequence[EntryEffect], traced: TracedNode, choices: S
 
 
 def _with_outgoing(effect: EntryEffect, outgoing: EntryEffect | None) -> EntryEffect:
-    if outgoing is None or _WORST_FIRST.index(effect.state) <= _WORST_FIRST.index(outgoing.state):
+    if outgoing is None:
         return effect
-    return effect._replace(state=outgoing.state, reason=f"outgoing: {outgoing.reason}")
+    if not outgoing.is_lost and _WORST_FIRST.index(effect.state) <= _WORST_FIRST.index(outgoing.state):
+        return effect
+    return effect._replace(state=outgoing.state, reason=f"outgoing: {outgoing.reason}",
+                           is_lost=effect.is_lost or outgoing.is_lost)
 
 
 def _side(traced: TracedNode, rules: RuleSet, entries: CalicoEntries, after: _Side | None = None) -> _Side:
@@ -134,13 +149,19 @@ def _side(traced: TracedNode, rules: RuleSet, entries: CalicoEntries, after: _Si
     return _Side(rules, entries, connections, JointTraces(traced, rules, chain.from_iterable(traced_connections)))
 
 
-def _with_gaps(effect: EntryEffect, traced: TracedNode) -> EntryEffect:
-    if effect.state == EffectState.IN_EFFECT and traced.rules.gaps:
-        return effect._replace(state=EffectState.UNKNOWN, reason=traced.rules.gaps[0])
+def _hidden_dataplanes(node: NodeState) -> list[str]:
+    links = node.read(NETWORK).links
+    return [f"the eBPF programs of {program} are not evaluated" for name, program in EBPF_LINKS.items()
+            if name in links and links[name].up is not False]
+
+
+def _with_gaps(effect: EntryEffect, gaps: Sequence[str]) -> EntryEffect:
+    if effect.state == EffectState.IN_EFFECT and gaps:
+        return effect._replace(state=EffectState.UNKNOWN, reason=gaps[0])
     return effect
 
 
-def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[EntryEffect]:
+def _of_networks(traced: TracedNode, before: _Side, after: _Side, replies: Replies) -> Iterator[EntryEffect]:
     """Yield the effects of pools and blocked ranges."""
     for key in after.entries.keys:
         if key[0] == EffectKind.FLOATING_IP:
@@ -156,7 +177,11 @@ def _of_networks(traced: TracedNode, before: _Side, after: _Side) -> Iterator[En
         # The run that takes the effect from a single pod or port reports that loss.
         if effect.is_lost and effect.state != EffectState.WITHOUT_EFFECT:
             effect = _judged(effect, ways, traced, after)
-        yield effect
+        yield replies.checked(effect, ways, _nat_address(before.entries, key[1]) != _nat_address(after.entries, key[1]))
+
+
+def _nat_address(entries: CalicoEntries, pool: str) -> str | None:
+    return entries.settings.get("nat_outgoing_address") if entries.pools.get(pool) else None
 
 
 def _judged(effect: EntryEffect, ways: list[GradedWay], traced: TracedNode, side: _Side) -> EntryEffect:

@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
-from typing import NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
 
 from ...text_enum import TextEnum
 from ...trace.model.ranges import Ranges
@@ -76,12 +76,42 @@ class PodStop(NamedTuple):
     reason: str
 
 
+class UsedAddress(NamedTuple):
+    """An address whose packets must come to this node."""
+
+    kind: EffectKind
+    entry: str
+    address: str
+    #: Whether the run gives it to the pods of the entry on this node.
+    is_new: bool
+    #: Whether neighbours ask a link of the node for it. Otherwise the router needs a route.
+    is_on_link: bool
+    #: The link on which the node announces it, if none of its subnets has it.
+    announcing_link: str = ""
+    #: False for a floating IP without ``outgoing``.
+    is_source: bool = True
+
+
+class NodeAddresses(NamedTuple):
+    """What ``shared_addresses.py`` needs of one node."""
+
+    used: Sequence[UsedAddress] = ()
+    #: See ``link_addresses``.
+    links: Mapping[str, Sequence[str]] = {}
+
+    @classmethod
+    def from_json(cls, fields: Sequence[Any]) -> NodeAddresses:
+        """Return the record that JSON has turned into lists."""
+        return cls([UsedAddress(EffectKind(kind), *rest) for kind, *rest in fields[0]], fields[1])
+
+
 class NodeEffects(NamedTuple):
     """The answer of one node. The stops show whether its pods reach the floating IPs of other nodes."""
 
     entries: Sequence[EntryEffect] = ()
     stops_before: Sequence[PodStop] = ()
     stops_after: Sequence[PodStop] = ()
+    addresses: NodeAddresses = NodeAddresses()
 
     def to_text(self) -> str:
         """Return it as one text, because Ansible spends time on each value of a result."""
@@ -90,8 +120,9 @@ class NodeEffects(NamedTuple):
     @classmethod
     def from_text(cls, text: str) -> NodeEffects:
         """Return the record of :meth:`to_text`."""
-        entries, *stops = json.loads(text)
+        entries, before, after, *addresses = json.loads(text)
+        stops = [[PodStop(family, tuple(destinations), reason) for family, destinations, reason in side]
+                 for side in (before, after)]
         return cls([EntryEffect(EffectKind(kind), entry, family, EffectState(state), *rest)
                     for kind, entry, family, state, *rest in entries],
-                   *([PodStop(family, tuple(addresses), reason) for family, addresses, reason in side]
-                     for side in stops))
+                   stops[0], stops[1], *map(NodeAddresses.from_json, addresses))

@@ -10,12 +10,12 @@ come to their chain. One rule stands in for all entries there, and the pods on a
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from ...netfilter.nftables.egress_rules import KEEP, rule_in
 from ...netfilter.nftables.model import NFT_FAMILIES
-from ...netfilter.nftables.own_table import EGRESS, TABLE, rules_of
+from ...netfilter.nftables.own_table import EGRESS, TABLE, announced_in, rules_of
 from ...trace.compare.chosen_sources import CHOOSING_CHAINS, ChosenSource, Connections, SourceChoices, own_table_in
 from ...trace.model.ranges import RangesIndex, intersect, union
 from ...trace.model.rules import ACCEPT
@@ -52,15 +52,18 @@ def traced_choices(traced: TracedNode, choices: SourceChoices) -> Iterator[Trace
                     for part in parts[position]]
         for position, way in _ways(traced, choices, chain, of_chain) if of_chain else ():
             ways[position].append(way)
+    announced = set(announced_in(own_table_in(traced.with_choices)))
     for position, own in present.items():
         choice = choices.all[position]
-        obstacle = _without_address(choice, traced) if parts[position] else _hidden(choices, position, own)
+        obstacle = _without_address(choice, traced, announced) if parts[position] else _hidden(choices, position, own)
         if parts[position] or obstacle:
             yield TracedChoice(choice, obstacle, ways[position])
 
 
-def _without_address(choice: ChosenSource, traced: TracedNode) -> str:
+def _without_address(choice: ChosenSource, traced: TracedNode, announced: Collection[str]) -> str:
     if choice.chain != EGRESS or choice.address == KEEP:
+        return ""
+    if choice.address in announced:
         return ""
     has_address = choice.address and intersect(network_ranges(choice.address), traced.links.local)
     return "" if has_address else "the node does not have its address"

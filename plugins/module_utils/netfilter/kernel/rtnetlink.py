@@ -31,6 +31,7 @@ from .routes import (
     with_next_hops,
 )
 from .tc_filters import filtered_links
+from .tcx_programs import links_with_programs
 
 # Constants of linux/rtnetlink.h, if_link.h, if_addr.h, if_tunnel.h, neighbour.h, nexthop.h and fib_rules.h.
 _GET_LINK, _GET_ADDRESS, _GET_ROUTE, _GET_NEIGHBOUR, _GET_RULE, _GET_NEXT_HOP = 18, 22, 26, 30, 34, 106
@@ -70,12 +71,17 @@ def read_network() -> dict[str, Any]:
         links = _read_links(kernel)
         filtered = filtered_links(kernel, {link.ifindex for link in links.values() if link.kind == "ifb"})
     names = {link.ifindex: name for name, link in links.items()}
-    for name in (names[index] for index in filtered if index in names):
-        links[name] = links[name]._replace(others=(*links[name].others, "the tc filter"))
+    _add_doubt(links, filtered, "the tc filter")
+    _add_doubt(links, links_with_programs(names), "the tcx program")
     hops = _hop_objects(hop_messages, names)
     return {"links": links, "rules": {family: list(map(_rule, rules[family])) for family in rules},
             "routes": {family: list(filter(None, (_route(message, names, hops) for message in messages)))
                        for family, messages in routes.items() if len(messages) <= MOST_ROUTES}}
+
+
+def _add_doubt(links: dict[str, Link], indexes: set[int], title: str) -> None:
+    links.update({name: link._replace(others=(*link.others, title)) for name, link in links.items()
+                  if link.ifindex in indexes})
 
 
 def read_links() -> dict[str, Link]:

@@ -5,7 +5,7 @@
 
 A node judges its own entries. Only all nodes together show four more reasons why a floating IP is without effect: the
 pods of another node cannot reach it, another node holds its address, its pod runs on a node without its mapping, or
-nobody answers for it in the node's subnet.
+nobody answers for it in the node's subnet. ``shared_addresses.py`` adds the addresses whose replies go elsewhere.
 The work grows with the number of entries and with that of hosts, and not with their product.
 """
 
@@ -18,6 +18,7 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from ....module_utils.felix.effects.records import EffectKind, EffectState, EntryEffect, PodStop
+from ....module_utils.felix.effects.shared_addresses import misplaced_addresses, shared_addresses
 from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import STOPS
@@ -41,6 +42,8 @@ class EffectCause(TextEnum):
     #: Its pod runs on a node whose mappings the run has not read.
     NODE_UNREAD = "node unread"
     UNANSWERED = "unanswered"
+    ADDRESS_SHARED = "address shared"
+    SUBNET_LACKS = "subnet lacks"
 
 
 class MissingEffect(NamedTuple):
@@ -61,7 +64,8 @@ def missing_effects(hosts: Mapping[str, HostEvidence], floating_ips: Sequence[Fl
     own = [MissingEffect(effect, EffectCause.OWN_RULES, host) for host, evidence in hosts.items()
            for effect in evidence.effects.entries if effect.state != EffectState.IN_EFFECT]
     fleet = _FleetAddresses(hosts, floating_ips, own)
-    return [*own, *fleet.stopped_pods(), *fleet.held_addresses(), *fleet.lacking_mappings(), *fleet.unanswered()]
+    return [*own, *fleet.stopped_pods(), *fleet.held_addresses(), *fleet.lacking_mappings(), *fleet.unanswered(),
+            *fleet.without_replies()]
 
 
 class _FleetAddresses:
@@ -130,9 +134,24 @@ class _FleetAddresses:
         for host, answer in FleetAnswers(self._hosts).unanswered():
             floating = self._served.get(answer.address)
             if floating and host in floating.after:
-                state = EffectState.UNKNOWN if answer.is_routed or floating.is_routed else EffectState.WITHOUT_EFFECT
+                # A host that asks for its own address has it on a link that does not answer.
+                outlook = self._hosts[host].outlook
+                is_held = outlook is not None and answer.address in outlook.addresses
+                is_routed = answer.is_routed or (floating.is_routed and not is_held)
+                state = EffectState.UNKNOWN if is_routed else EffectState.WITHOUT_EFFECT
                 reason = f"{answer.silence}. Set announce: true, unless all its clients have a route to the node"
                 yield MissingEffect(_floating_ip(answer.address, state, reason), EffectCause.UNANSWERED, host)
+
+    def without_replies(self) -> Iterator[MissingEffect]:
+        """Yield the entries whose address another host has, too, or that a host announces on the wrong link."""
+        addresses = {host: evidence.effects.addresses for host, evidence in self._hosts.items()}
+        for host, effect in shared_addresses(addresses):
+            yield MissingEffect(effect, EffectCause.ADDRESS_SHARED, host)
+        for host, effect in misplaced_addresses(addresses):
+            floating = self._served.get(effect.entry)
+            if floating and floating.left and not floating.is_released:
+                effect = effect._replace(is_lost=True)
+            yield MissingEffect(effect, EffectCause.SUBNET_LACKS, host)
 
     def lacking_mappings(self) -> Iterator[MissingEffect]:
         """Yield the floating IPs that get no rule, although their pod runs."""
@@ -165,7 +184,7 @@ def _shows(change: Change, effect: EntryEffect) -> bool:
     if effect.kind == EffectKind.POOL:
         return change.failure in (Failure.UNMASQUERADED, Failure.FOREIGN_SOURCE) and (
             not change.entries or effect.entry in change.entries)
-    if effect.kind == EffectKind.BLOCKED_RANGE:
+    if effect.kind in (EffectKind.BLOCKED_RANGE, EffectKind.EGRESS):
         return False
     if change.floating_ip:
         return change.floating_ip == effect.entry

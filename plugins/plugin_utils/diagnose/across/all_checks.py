@@ -13,7 +13,7 @@ from ansible.utils.display import Display
 from ....module_utils.diagnosis.check import failure_of, tracebacks_to
 from ....module_utils.diagnosis.summary import Summary
 from ....module_utils.finding import Finding, merge_subjects
-from . import agents, announcements, egress, floating_ips, mtu, old_export, tunnel_ends
+from . import agents, announcements, egress, floating_ips, mtu, old_export, tunnel_ends, used_addresses
 from .check import AcrossCheck, Summaries
 from .expectations import expectation_findings
 
@@ -24,6 +24,7 @@ CHECKS: tuple[AcrossCheck, ...] = (
     agents.CHECK,
     floating_ips.CHECK,
     announcements.CHECK,
+    used_addresses.CHECK,
     old_export.CHECK,
 )
 
