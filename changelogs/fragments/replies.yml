@@ -8,3 +8,4 @@ bugfixes:
     for which its link does not answer. A run that begins one of the first three is a loss.
   - Diagnosis - the effect of an entry is unknown behind tcx programs, and on a node with Cilium or Calico's eBPF
     dataplane.
+  - Diagnosis - an audit names the address of a lost announcement, and no longer says that it has no effect on traffic.

@@ -15,6 +15,8 @@ MISSING = "missing"
 CHANGED = "changed"
 LEFT_OVER = "left_over"
 STALE = "stale"
+#: How the name of an announcement begins. Its address follows.
+ANNOUNCEMENT = "announcement of "
 _MAX_NAMES = 20
 
 
@@ -53,6 +55,13 @@ class Differences(NamedTuple):
         """Return the differences that have one of these names."""
         return self._replace(kinds={key: Names.of(common) for key, kind in self.kinds.items()
                                     if (common := names.intersection(kind.names))})
+
+    def joined(self, other: Differences) -> Differences:
+        """Return these differences with the names of further ones."""
+        kinds = dict(self.kinds)
+        for key, added in other.kinds.items():
+            kinds[key] = Names.of({*kinds.get(key, added).names, *added.names})
+        return self._replace(kinds=kinds)
 
     def to_json(self) -> dict[str, Any]:
         """Return the field, with only the first names of each kind."""

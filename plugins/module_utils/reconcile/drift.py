@@ -11,7 +11,7 @@ from typing import Any
 
 from ..finding import DRIFT, ERROR, INFO, REWRITE, UNKNOWN, Code, Finding, as_finding
 from ..trace.compare.traffic import TrafficEffects, unfinished_of
-from .differences import CHANGED, LEFT_OVER, MISSING, STALE, Differences
+from .differences import ANNOUNCEMENT, CHANGED, LEFT_OVER, MISSING, STALE, Differences
 from .result import OTHER_PROGRAM, RunResult
 
 RUN_FAILED = Code("error", ERROR, "an option or object is invalid, or the node cannot be read",
@@ -59,8 +59,7 @@ def findings_of(module: str, result: RunResult, now: float | None = None) -> Ite
             RULES_CHANGED.finding("the node does not have the desired state", module=module)]
         if traffic:
             yield from _traffic(module, traffic)
-            # A cause such as another mark or stale flows can have effects that new connections do not show.
-            if traffic.get("complete") and not traffic["count"] and not differences.cause:
+            if traffic.get("complete") and not traffic["count"] and _is_traced(differences):
                 yield NO_TRAFFIC_EFFECT.finding("no effect on traffic", module=module)
     if result.not_compared:
         yield as_finding(result.not_compared, module, NOTHING_COMPARED)
@@ -73,6 +72,11 @@ def findings_of(module: str, result: RunResult, now: float | None = None) -> Ite
             yield finding._replace(evidence=f"{finding.evidence}. {finding.fix}")
         elif finding.code != OTHER_PROGRAM:
             yield finding
+
+
+def _is_traced(differences: Differences) -> bool:
+    """Return False if a comparison of rules cannot show the effect, as of another mark, flows or announcements."""
+    return not differences.cause and not any(name.startswith(ANNOUNCEMENT) for name in differences.names)
 
 
 def _drift(module: str, differences: Differences, now: float) -> Iterator[Finding]:

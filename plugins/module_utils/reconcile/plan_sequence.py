@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterator, Sequence
+from functools import reduce
 
 from ..netfilter.diff_entry import DiffEntry
 from ..netfilter.kernel.conntrack import FlowSelector
@@ -49,8 +50,8 @@ class PlanSequence:
         return [entry for step in self._steps for entry in step.diff()]
 
     def differences(self) -> Differences:
-        """Return the changes of the first step that has any, by name."""
-        return next(filter(None, self._steps), self._steps[0]).differences()
+        """Return the changes of all steps, by name."""
+        return reduce(Differences.joined, (step.differences() for step in [*filter(None, self._steps)] or self._steps))
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""

@@ -30,7 +30,7 @@ from ...trace.evaluate.rule_set import RuleSet
 from ..announced_addresses import note_addresses, noted_addresses
 from ..context import RunContext
 from ..dataplane import Dataplane, PlanSummary, Summarized
-from ..differences import Differences, summarize_kinds
+from ..differences import ANNOUNCEMENT, Differences, summarize_kinds
 from ..failure import Undo
 from ..nftables.apply import TableTool
 from ..nftables.dataplane import NftablesDataplane
@@ -153,10 +153,9 @@ class OwnTablePlan(NftablesPlan):
 
     def differences(self) -> Differences:
         """Return the changes by name, as in the module's result."""
-        if super().__bool__():
-            return super().differences()
-        return summarize_kinds((f"announcement {section.name}", section.before, section.after)
-                               for entry in self.announcements.diff() for section in entry.sections)
+        announcements = summarize_kinds((ANNOUNCEMENT + address, verb == "withdraw", verb != "withdraw")
+                                        for verb, address in self.announcements.identity)
+        return super().differences().joined(announcements) if super().__bool__() else announcements
 
     def rules_changes(self) -> Iterator[RulesChange]:
         """Yield all rules of each family that changes, before and after the run."""

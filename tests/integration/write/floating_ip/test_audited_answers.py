@@ -91,3 +91,19 @@ def test_other_nodes_notice_that_an_announced_address_gets_no_answer(link, tmp_p
     assert across() == {}
     link.machines[0].exec("nft", "table arp t { chain c { type filter hook input priority 0; policy drop; }; }")
     assert across() == {"a": [("announcement-not-heard", (ADDRESSES[0],))]}
+
+
+@pytest.mark.parametrize("other_damage", ["true", "iptables -t nat -A cali-fip-dnat -d 198.18.0.1"])
+def test_a_lost_announcement_is_named_and_is_never_harmless(link, other_damage):
+    node, mappings = link.machines[0], [{**MAPPINGS[0], "announce": True}]
+    node.add_interface("cali1", [])
+    node.ip("route", "add", MAPPINGS[0]["internal"], "dev", "cali1")
+    assert changed(node, module=floating_ip, mappings=mappings)
+    node.exec("sh", "-ec", f"ip neigh del proxy {ADDRESSES[0]} dev eth0; {other_damage}")
+
+    def check():
+        findings = findings_in(audit_node(request_for([], ["floating_ip"], mappings=mappings, node_name="node1")))
+        assert any(f"announcement of {ADDRESSES[0]}" in finding["subject"] for finding in findings), findings
+        assert "no-traffic-effect" not in [finding["code"] for finding in findings]
+
+    node.run_inside(check)
