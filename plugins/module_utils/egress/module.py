@@ -39,7 +39,8 @@ class MissingAddressError(ValueError):
     def __init__(self, entry: EgressEntry) -> None:
         super().__init__(f"{entry.place}: address: {entry.address!r} is not an address of this node, which has pods of "
                          f"{entry.source}. Replies reach only one node, so give each node with such pods an address "
-                         "that no other machine has, and name it in the variables of that host")
+                         "that no other machine has, and name it in the variables of that host. With announce: true, "
+                         "the node answers for it")
         self.source, self.address = entry.source, entry.address
 
 
