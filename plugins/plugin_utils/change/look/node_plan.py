@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from datetime import datetime, timezone
 from functools import partial
 from typing import Any, NamedTuple
@@ -71,10 +72,10 @@ def step_errors(modules: NodeModules) -> str:
                      if (error := error_of(known.result)) and (step in MODULE_ORDER or not modules.settings.is_removal))
 
 
-def refuse_obstacles(modules: NodeModules) -> None:
+def refuse_obstacles(modules: NodeModules, left_out: Collection[str] = ()) -> None:
     """Raise ``HostRefusedError`` if the write of a module would fail. The write would set sysctls first."""
     for module, result in modules.results().items():
-        if OBSTACLE in result:
+        if OBSTACLE in result and module not in left_out:
             raise HostRefusedError(f"{module}: {modules.options(module).name_variables(result[OBSTACLE])}")
 
 

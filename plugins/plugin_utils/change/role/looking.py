@@ -250,6 +250,8 @@ class HostLook:
             # The later play reports the changes, and notifies the handlers.
             return {}
         if self._is_check:
+            # The review beside a running kube-proxy prepares the handover, so it only warns.
+            refuse_obstacles(modules, left_out=[KUBE_PROXY])
             return task_result(self._host, {**({PACKAGES: installed} if installed else {}), **results},
                                is_summarised=True)
         if problem := guard_problem(modules):
