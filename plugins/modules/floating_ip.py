@@ -20,7 +20,8 @@ description:
     leads it to the pod's node.
   - The keys C(announce), C(outgoing) and C(ports) of a mapping go beyond Felix. Their rules are in the nftables table
     C(nodenet), so they need C(nft) on the node.
-  - It works beside kube-proxy, but refuses to write beside Felix.
+  - It works beside kube-proxy. Beside Felix, all rules of O(mappings) are in the table C(nodenet), and stay there until
+    a task has O(takeover). Floating IPs from objects are then only compared.
   - The manual has the details of each option and result, in C(docs/modules/floating_ip.md).
 seealso:
   - module: metal.nodenet.kube_nat_chains

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ..felix.names import set_name
 from ..netfilter.nftables.model import NFT_FAMILIES
 from ..netfilter.rules.addresses import family_of
-from ..reconcile.states import ModuleOptions
+from ..reconcile.states import BESIDE_FELIX, ModuleOptions
 from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
 
@@ -67,6 +67,15 @@ class Configuration(NamedTuple):
         """Return these options with the cluster file of another configuration."""
         params = {**(self.params or {}), "cluster": (other.params or {})["cluster"]}
         return self._replace(params=params, cluster_sha256=other.cluster_sha256, generation=other.generation)
+
+    @property
+    def is_beside_felix(self) -> bool:
+        """See ``ModuleOptions.beside_felix``."""
+        return bool((self.kept or {}).get(BESIDE_FELIX))
+
+    def moved_beside_felix(self) -> Configuration:
+        """Return a configuration of ``floating_ip`` with which the node agent never writes Felix's chains."""
+        return self._replace(kept={**(self.kept or {}), BESIDE_FELIX: True})
 
     @classmethod
     def of(cls, module: str, options: ModuleOptions, explicit: Iterable[str]) -> Configuration:

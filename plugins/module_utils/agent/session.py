@@ -302,7 +302,8 @@ class _Session:
             _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
         guard.begin_write(self._state_dir, self._options.guard)
         if self._is_guarded:
-            writes.note_module(self._state_dir, self._module.name, kind, self._options.takeover)
+            writes.note_module(self._state_dir, self._module.name, kind, self._options.takeover,
+                               self._params.beside_felix)
             guard.note_written(self._state_dir, self._module.name)
         elif kind != writes.OBJECTS:
             later_changes.note(self._state_dir, self._module.name)

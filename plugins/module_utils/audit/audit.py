@@ -29,6 +29,7 @@ from ..reconcile.differences import STALE, Differences
 from ..reconcile.drift import NOT_DELIVERED, RULES_STALE, findings_of
 from ..reconcile.owner import processes_of
 from ..reconcile.result import SUMMARY, RunResult
+from ..reconcile.run import is_in_own_table
 from .changes import Changes, service_of, services_in
 from .comparison import LEFT_OUT, NO_PROXY, Compared, Comparison
 from .diagnosed import diagnose_node
@@ -192,9 +193,11 @@ def _with_writer(audited: ModuleAudit, node: NodeState) -> ModuleAudit:
     if not audited.result.changed or audited.fix_of_drift:
         return audited
     is_proxy = audited.module == KUBE_NAT_CHAINS.name
-    if programs := processes_of(audited.module, node)():
+    plans = [plan for plan in audited.result.plans if plan]
+    is_ours = bool(plans) and all(map(is_in_own_table, plans))
+    if not is_ours and (programs := processes_of(audited.module, node)()):
         return audited._replace(fix_of_drift=_RESTART.format(programs[0].name))
-    if earlier_runs_on(audited.module, node).params:
+    if is_ours or earlier_runs_on(audited.module, node).params:
         # Services lose connections with each change of the cluster, and no review refuses that.
         traffic, differences = audited.result.traffic, audited.result.differences or Differences()
         has_losses = traffic and traffic.get("losses") and (not is_proxy or differences.cause)

@@ -24,6 +24,14 @@ from .nftables.state import render_part
 from .options import CalicoOptions
 
 _Options = TypeVar("_Options", bound=CalicoOptions)
+#: How a user gets the rules of each module while Felix runs.
+_WITH_FELIX = {
+    "calico_masq": "Set pools in Calico, with natOutgoing in an IPPool, and leave out this module",
+    "floating_ip": "Felix writes the floating IPs of the annotation cni.projectcalico.org/floatingIPs itself. For "
+                   "others, set mappings: that list works beside Felix, except with eBPF",
+    "service_loop_block": "Set the ranges in Calico, with serviceClusterIPs, serviceExternalIPs or "
+                          "serviceLoadBalancerIPs in the BGPConfiguration, and leave out this module",
+    "calico_host_ips": "Felix finds the addresses of the node itself, so leave out this module"}
 
 
 def calico_module(name: str, options: type[_Options],
@@ -33,6 +41,7 @@ def calico_module(name: str, options: type[_Options],
     """Return the definition. ``read_manager`` reads the input. ``fields``: optional ones of ``ModuleDefinition``."""
     def build(params: _Options, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
         params.check()
+        context.advice_beside_owner = _WITH_FELIX[name]
         if not params.exclusive:
             raise ValueError("exclusive: False is only for tasks of this module. An audit compares all entries")
         return dataplane_of(read_manager(params, objects, context), params, context.node, context.with_repairs)

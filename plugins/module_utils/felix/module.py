@@ -31,6 +31,8 @@ from .nftables.state import render_part
 from .options import CalicoOptions
 from .set_repair import set_origin, sets_to_repair
 
+BPF_INTERFACE = "bpfin.cali"
+
 
 class Manager(NamedTuple):
     """The rules of one manager for one input."""
@@ -50,7 +52,7 @@ class Manager(NamedTuple):
 def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState, with_repairs: bool) -> Dataplane:
     """Return the dataplane that the options name. ``with_repairs``: see ``RunContext``."""
     states = _States(manager, options)
-    others, name_addresses = partial(_other_programs, options, node), partial(address_names, pools=manager.pools)
+    others, name_addresses = partial(other_programs_of, options, node), partial(address_names, pools=manager.pools)
     iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
                                  address_names=name_addresses, nftables_tables=(names.TABLE, names.PROXY_TABLE),
                                  too_new_sets=partial(sets_to_repair, options, node, with_repairs, states.warnings),
@@ -122,7 +124,7 @@ def replaces_other_dataplane(options: CalicoOptions, node: NodeState) -> bool:
         return False
     if options.state == "absent":
         return True
-    return (options.takeover or not _other_programs(options, node)) and not table_error(node)
+    return (options.takeover or not other_programs_of(options, node)) and not table_error(node)
 
 
 def other_agents(node: NodeState, manages_table: bool = False) -> list[OtherProgram]:
@@ -135,10 +137,11 @@ def other_agents(node: NodeState, manages_table: bool = False) -> list[OtherProg
         table = in_nftables(node)
         if table.of_felix or not table.of_calico:
             programs.append(OtherProgram("Calico in nftables mode", f"nftables table {names.TABLE}"))
-    if "bpfin.cali" in node.interfaces():
-        programs.append(OtherProgram("Calico's eBPF dataplane", "interface bpfin.cali"))
+    if BPF_INTERFACE in node.interfaces():
+        programs.append(OtherProgram("Calico's eBPF dataplane", f"interface {BPF_INTERFACE}"))
     return programs
 
 
-def _other_programs(options: CalicoOptions, node: NodeState) -> list[OtherProgram]:
+def other_programs_of(options: CalicoOptions, node: NodeState) -> list[OtherProgram]:
+    """Return the programs that keep a run without ``takeover`` from writing Calico's rules."""
     return other_agents(node, manages_table=options.nftables or options.state == "absent")

@@ -19,7 +19,7 @@ from ..messages import short_repr
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.rules.addresses import parse_address
 from ..option_table import AUTO, detected, option
-from ..reconcile.states import ModuleOptions
+from ..reconcile.states import BESIDE_FELIX, ModuleOptions
 from . import names, values
 from .parameter import FelixOption, Parameter, Sign, felix_option
 from .versions import NEWEST, CalicoVersion, Mark, calico_version, is_at_least
@@ -247,6 +247,8 @@ class FloatingIPOptions(NatOptions):
     inside: FoundInside | None = None
     #: The floating IPs with ``internal`` and ``announce`` whose pods are on other nodes.
     with_distant_pods: Sequence[str] = ()
+    #: For an audit with ``beside_felix``: ``enabled`` for Felix's own floating IPs. None if these are not compared.
+    enabled_in_felix: bool | None = None
     #: What the controller has looked up; see ``pods/cluster_pods.py``.
     named_pods: Mapping[str, Sequence[Any]] | None = option("dict")
     #: The addresses of all exported pods that can be on this node.
@@ -271,8 +273,9 @@ class FloatingIPOptions(NatOptions):
         return {**super().to_params(), "mappings": mappings}
 
     def with_kept(self, kept: Mapping[str, Any]) -> FloatingIPOptions:
-        """Return a copy that knows which pods the last run has found on other nodes, and what is inside the cluster."""
-        return replace(self, with_distant_pods=kept.get(KEPT_DISTANT_PODS, ()), inside=FoundInside.from_kept(kept))
+        """Return a copy with what the last run has found: distant pods, what is inside the cluster, and Felix."""
+        return replace(self, with_distant_pods=kept.get(KEPT_DISTANT_PODS, ()), inside=FoundInside.from_kept(kept),
+                       beside_felix=bool(kept.get(BESIDE_FELIX)))
 
     def metadata_target(self) -> str:
         """Return the metadata server as ``ADDRESS:PORT``, empty if there is none."""

@@ -7,6 +7,8 @@ A client connects to a floating IP with ``ports``. The chain ``fip-dnat`` sees o
 if its port is open, and otherwise drops it. Felix's chain has no rule for this address: it can be in iptables-legacy,
 where it would outlast a flush of nftables, and open all ports.
 
+Beside Felix, ``fip-dnat`` also has the floating IPs without ``ports``, each with one rule for all its packets.
+
 With ``outgoing``, ``fip-outgoing`` gives the address to the connections of the pod that leave the cluster. With
 ``announce``, the address is in the set ``fip-announced``, from which the announcements follow.
 """
@@ -35,21 +37,20 @@ from .mapping_keys import MappingKeys, PortRange, joined_ports
 #: Before the translations of all other programs. That of the source also comes before ``egress_nat``.
 _DNAT_PRIORITY, _SNAT_PRIORITY = -101, 88
 _open_ports = re.compile(r"ip6? daddr (\S+) (tcp|udp|sctp) dport \{? ?([0-9, -]+?) ?\}? dnat to ").match
+_all_ports = re.compile(r"ip6? daddr (\S+) dnat to ").match
 _outgoing = re.compile(r"ip6? saddr \S+ snat to (\S+)").match
 
 
 def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Collection[str],
-                inside: ClusterAddresses) -> NftTable | None:
+                inside: ClusterAddresses, beside_felix: bool = False) -> NftTable | None:
     """Return the part for the floating IPs of one family; None if they need none."""
     ip, sets, chains = NFT_FAMILIES[family], dict[str, NftSet](), dict[str, NftChain]()
-    restricted = [floating for floating in floating_ips if floating.keys.ports]
-    if restricted:
-        chains[own_table.FIP_DNAT] = NftChain((), [rule for floating in restricted for rule in _dnat(ip, floating)])
-        for name, hook in ((own_table.FIP_PREROUTING, "prerouting"), (own_table.FIP_OUTPUT, "output")):
-            chains[name] = base_chain("nat", hook, _DNAT_PRIORITY, [f"jump {own_table.FIP_DNAT}"])
+    translated = [floating for floating in floating_ips if floating.keys.ports or beside_felix]
+    if translated:
+        chains.update(_dnat_chains(ip, translated))
     # A pod that connects to its own floating IP would not accept a packet from its own address.
     snat = [f"{ip} daddr {internal.text} {ip} saddr {internal.text} snat to {external.text}"
-            for external, internal, *_rest in restricted]
+            for external, internal, *_rest in translated]
     if outgoing := [floating for floating in floating_ips if floating.keys.outgoing]:
         if inside.nodes:
             sets[own_table.FIP_NODES] = set_of_addresses(family, inside.nodes)
@@ -58,6 +59,13 @@ def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Coll
     if snat:
         chains[own_table.FIP_SNAT] = base_chain("nat", "postrouting", _SNAT_PRIORITY, snat)
     return with_announced(NftTable(sets, chains) if chains else None, FLOATING_IP_MODULE, family, announced)
+
+
+def _dnat_chains(ip: str, floating_ips: Sequence[FloatingIP]) -> dict[str, NftChain]:
+    chains = {own_table.FIP_DNAT: NftChain((), [rule for floating in floating_ips for rule in _dnat(ip, floating)])}
+    for name, hook in ((own_table.FIP_PREROUTING, "prerouting"), (own_table.FIP_OUTPUT, "output")):
+        chains[name] = base_chain("nat", hook, _DNAT_PRIORITY, [f"jump {own_table.FIP_DNAT}"])
+    return chains
 
 
 def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> NftChain:
@@ -69,11 +77,19 @@ def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: Clu
 
 
 def _dnat(ip: str, floating: FloatingIP) -> Iterator[str]:
-    for protocol, ranges in groupby(floating.keys.ports or (), lambda ports: ports.protocol):
+    if floating.keys.ports is None:
+        yield f"{ip} daddr {floating.external.text} dnat to {floating.internal.text}"
+        return
+    for protocol, ranges in groupby(floating.keys.ports, lambda ports: ports.protocol):
         numbers = [ports.numbers for ports in ranges]
         listed = f"{{ {', '.join(numbers)} }}" if numbers[1:] else numbers[0]
         yield f"{ip} daddr {floating.external.text} {protocol} dport {listed} dnat to {floating.internal.text}"
     yield f"{ip} daddr {floating.external.text} drop"
+
+
+def with_all_ports(table: NftTable | None) -> list[str]:
+    """Return the floating IPs without ``ports`` that a table translates. It has them only beside Felix."""
+    return [match[1] for match in filter(None, map(_all_ports, rules_of(table, own_table.FIP_DNAT)))]
 
 
 def keys_in(table: NftTable | None) -> dict[str, MappingKeys]:

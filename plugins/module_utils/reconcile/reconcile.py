@@ -77,7 +77,7 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
     writes = changed and not options.check_mode
     owner = owner_of(other_programs, options.takeover)
     if owner.is_program:
-        warning = about_others(owner.programs)
+        warning = about_others(owner.programs, _advice(context))
         if writes:
             raise NetfilterError(warning.evidence)
         context.warnings.append(warning)
@@ -119,6 +119,13 @@ def with_traffic(result: RunResult, traffic: TrafficEffects, context: RunContext
     if summary and not traffic["complete"]:
         summary = summary._replace(notes=[*summary.notes, f"Some effects are unknown: {unfinished_of(traffic)}"])
     return result._replace(summary=summary, traffic=traffic)
+
+
+def _advice(context: RunContext) -> str:
+    if not context.advice_beside_owner:
+        return ""
+    advice = context.advice_beside_owner if context.options.state == "present" else "Leave out this module"
+    return f"{advice}. Only if Felix writes no rules, set takeover: true"
 
 
 def about_others(others: Sequence[OtherProgram], consequence: str = "") -> Finding:

@@ -105,6 +105,8 @@ class RunResult(NamedTuple):
     last_stamp: tuple[str, str] | None = None
     #: The running program to which a removal has left the rules.
     left_to: str = ""
+    #: Whether the run had ``ModuleOptions.beside_felix``. The node agent can be the first to find Felix.
+    is_beside_felix: bool = False
     #: In a look: the result of that function in ``agent/unread_objects.py``.
     desired_sha256: str = ""
     #: By selector: None if the node has such a pod. Otherwise the name of a similar one, which can be empty. A node

@@ -70,7 +70,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
 
 def run_plan(plans: Sequence[DataplanePlan], context: RunContext) -> RunPlan:
     """Return the plans of a run as one: its own, the removal from the other dataplane, and that of the companion."""
-    if not (plans[1:] and _is_in_own_table(plans[-1])):
+    if not (plans[1:] and is_in_own_table(plans[-1])):
         return Replacement(plans[0], plans[1], context) if any(plans[1:]) else plans[0]
     main, companion = run_plan(plans[:-1], context), plans[-1]
     # A floating IP that moves between the two gets its new rule before it loses the old one.
@@ -89,7 +89,8 @@ def _rendered(dataplane: Dataplane, context: RunContext, families: Sequence[str]
     return _joined(dataplane.render(families), context.companion.render(families) if context.companion else {})
 
 
-def _is_in_own_table(plan: DataplanePlan) -> bool:
+def is_in_own_table(plan: DataplanePlan) -> bool:
+    """Return whether a plan is that of a part of the collection's own table."""
     return getattr(plan, "table_name", "") == OWN_TABLE
 
 

@@ -18,6 +18,8 @@ from ..state_dir import DEFAULT_PATH
 from ..trace.compare.effects import REFUSABLE
 
 STATES = ("present", "absent", "rendered", "gathered")
+#: The kept value of a configuration that has ``ModuleOptions.beside_felix``.
+BESIDE_FELIX = "beside_felix"
 _COMPUTING = ("present", "rendered")
 _Options = TypeVar("_Options", bound="ModuleOptions")
 
@@ -93,6 +95,8 @@ class ModuleOptions(RunOptions):
     exclusive: bool = True
     allow_empty: bool = False
     review: bool = False
+    #: Detected for ``floating_ip``: all its rules are in the collection's own table, and Felix keeps its chains.
+    beside_felix: bool = False
     #: A run that computes rules needs one of these options. Only ``cluster`` goes with another. Empty if it needs none.
     INPUTS: ClassVar[tuple[str, ...]] = ()
     #: The options that restrict what gets rules. Without their values, a node has more rules.

@@ -81,11 +81,15 @@ class FollowedStep(NamedTuple):
         return f"the rules of {self.label}"
 
 
-def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str]) -> list[FollowedStep]:
-    """Return a step for each of these modules that can be rolled back with the present objects or pods."""
+def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str],
+                  beside_felix: Collection[str] = ()) -> list[FollowedStep]:
+    """Return a step for each of these modules that can be rolled back with the present objects or pods.
+
+    ``beside_felix``: the modules that must leave Felix's chains alone, also if their old options had rules there.
+    """
     steps, places = [], places_before(state_dir, snapshot, modules)
     for module in modules:
-        old, objects = snapshot.configuration_of(module), None
+        old, objects = _old_configuration(snapshot, module, module in beside_felix), None
         try:
             new = _newest_configuration(state_dir, module)
             if old is None or (new and _leaves_rules(old, new)):
@@ -102,6 +106,14 @@ def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[s
             # The snapshot needs neither valid objects nor a configuration.
             continue
     return steps
+
+
+def _old_configuration(snapshot: Snapshot, module: str, is_beside_felix: bool) -> Configuration | None:
+    old = snapshot.configuration_of(module)
+    if old is None or not is_beside_felix:
+        return old
+    # The floating IPs of objects are those that Felix writes itself.
+    return None if (old.params or {}).get("mappings") is None else old.moved_beside_felix()
 
 
 def options_after_handover(state_dir: StateDir, snapshot: Snapshot) -> Configuration | None:
@@ -146,7 +158,9 @@ def _newest_configuration(state_dir: StateDir, module: str) -> Configuration | N
 
 def _leaves_rules(old: Configuration, new: Configuration) -> bool:
     """Return whether the new configuration has rules in a family or a backend that the old one does not look at."""
-    if old.module == EGRESS_MODULE:
+    if old.is_beside_felix and new.params is not None and not new.is_beside_felix:
+        return True
+    if old.module == EGRESS_MODULE or old.is_beside_felix:
         # It has no rules in a family without pods, but looks at each that its options name.
         return bool((old.params or {}).get("families")) and not new.families() <= {*(old.params or {})["families"]}
     backends = new.backends()

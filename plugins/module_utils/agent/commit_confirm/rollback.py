@@ -177,7 +177,7 @@ def _followed_steps(state_dir: StateDir, snapshot: Snapshot, scope: RollbackScop
     # This loads the code of all modules.
     from .followed_steps import plan_followed
 
-    return plan_followed(state_dir, snapshot, modules)
+    return plan_followed(state_dir, snapshot, modules, scope.beside_felix)
 
 
 def _unstored(snapshot: Snapshot, modules: Sequence[str]) -> list[Configuration]:
@@ -187,9 +187,11 @@ def _unstored(snapshot: Snapshot, modules: Sequence[str]) -> list[Configuration]
 def _steps(snapshot: Snapshot, scope: RollbackScope, followed: Sequence[FollowedStep], lock_timeout: int,
            maybe_lost: Sequence[str] = ()) -> list[Step]:
     """Return the steps that restore the rules of a run: from the snapshot, unless one of ``followed`` does it."""
-    others, lost = ([module for module in names if module not in {step.label for step in followed}]
+    repeated = {step.label for step in followed}
+    others, lost = ([module for module in names if module not in (*repeated, *scope.beside_felix)]
                     for names in (scope.changeable(scope.with_rules), maybe_lost))
-    return [*plan_steps(snapshot, others, KernelState(lock_timeout), lost, scope.left_modules()), *followed]
+    own_parts = [*scope.left_modules(), *{*scope.beside_felix}.intersection(scope.with_rules).difference(repeated)]
+    return [*plan_steps(snapshot, others, KernelState(lock_timeout), lost, own_parts), *followed]
 
 
 def _changed_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Record]:

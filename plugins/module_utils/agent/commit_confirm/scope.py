@@ -35,9 +35,11 @@ class RollbackScope:
         node, self._run = _processes(), run
         #: The modules that have written anything, and those that have written rules.
         self.written, self.with_rules = written, run.with_rules(written)
+        #: The modules that have written only the collection's own table. No other program owns that.
+        self.beside_felix = run.beside_felix
         self.owners: dict[str, Owner] = {}
         for module in MODULE_ORDER:
-            find_programs = processes_of(module, node)
+            find_programs = tuple if module in run.beside_felix else processes_of(module, node)
             # Nobody can give a timer an option, so the takeover of a run covers its guard. After the confirmation,
             # a restart may mean that the program has been given the rules back.
             has_taken_over = module in run.takeovers and (is_armed or run.has_seen(module, find_programs()))

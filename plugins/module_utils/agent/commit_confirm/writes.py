@@ -39,6 +39,8 @@ class RunWrites(NamedTuple):
     #: The modules that had the option ``takeover``.
     takeovers: Sequence[str] = ()
     has_sysctls: bool = False
+    #: The modules of which each task had ``ModuleOptions.beside_felix``.
+    beside_felix: Sequence[str] = ()
 
     def with_rules(self, modules: Sequence[str]) -> list[str]:
         """Return those of the modules in ``written.json`` that have changed rules, or may have."""
@@ -88,12 +90,16 @@ def begin(state_dir: StateDir, run: RunWrites, kept: Collection[str]) -> None:
     _write(state_dir, [*(old for old in read_all(state_dir).values() if old.run_id in kept), run])
 
 
-def note_module(state_dir: StateDir, module: str, kind: str, takeover: bool) -> None:
+def note_module(state_dir: StateDir, module: str, kind: str, takeover: bool, is_beside_felix: bool) -> None:
     """Note what a module of the armed run is about to write."""
     if run := _of_armed(state_dir):
         takeovers = sorted({*run.takeovers, module}) if takeover else run.takeovers
         most = max(run.modules.get(module, kind), kind, key=_ORDER.index)
-        _replace(state_dir, run._replace(modules={**run.modules, module: most}, takeovers=takeovers))
+        beside_felix = [name for name in run.beside_felix if name != module]
+        if is_beside_felix and (module in run.beside_felix or module not in run.modules):
+            beside_felix.append(module)
+        _replace(state_dir, run._replace(modules={**run.modules, module: most}, takeovers=takeovers,
+                                         beside_felix=beside_felix))
 
 
 def note_sysctls(state_dir: StateDir) -> None:
@@ -131,4 +137,6 @@ def _replace(state_dir: StateDir, run: RunWrites) -> None:
 
 
 def _write(state_dir: StateDir, runs: Sequence[RunWrites]) -> None:
-    state_dir.write_json({"runs": [run._asdict() for run in runs]}, *WRITES)
+    # An earlier release takes a file with an unknown key for a damaged one, so only runs beside Felix get theirs.
+    records = [{key: value for key, value in run._asdict().items() if value or key != "beside_felix"} for run in runs]
+    state_dir.write_json({"runs": records}, *WRITES)

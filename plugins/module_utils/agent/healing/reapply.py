@@ -111,7 +111,8 @@ def _reapply(state_dir: StateDir, configuration: Configuration, followed: dict[s
     if done.changed:
         # The node has the entries of the configuration again, and not those of later tasks without ``remember``.
         write_records({module: {}})
-    return _update_markers(state_dir, configuration, done.markers(), log)
+    present = configuration.moved_beside_felix() if done.is_beside_felix else configuration
+    return _update_markers(state_dir, configuration, present._replace(markers=done.markers()), log)
 
 
 def _check_cluster_file(state_dir: StateDir, configuration: Configuration) -> None:
@@ -127,13 +128,13 @@ def _check_cluster_file(state_dir: StateDir, configuration: Configuration) -> No
         raise StateError(f"the cluster file {path} is damaged: its SHA-256 is {sha256}")
 
 
-def _update_markers(state_dir: StateDir, configuration: Configuration, markers: dict[str, Any], log: Log) -> bool:
-    """Store the markers. They may have changed, because they depend on the node's addresses and tools."""
-    if markers == configuration.markers:
+def _update_markers(state_dir: StateDir, configuration: Configuration, present: Configuration, log: Log) -> bool:
+    """Store the markers. They can change, because they depend on the node's addresses and tools, and on Felix."""
+    if present == configuration:
         return True
     try:
         with keeping_time(state_dir, configuration.module):
-            last_applied.store(state_dir, configuration._replace(markers=markers))
+            last_applied.store(state_dir, present)
     except StateError as error:
         log(f"{configuration.module}: the markers of its last-applied configuration cannot be updated: {error}")
         return False

@@ -27,7 +27,9 @@ from ...node_state.local_pods import absent_pods
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
 from ...pods.local import SHOWS_NAMES
+from ...reconcile.dataplane import DataplanePlan
 from ...reconcile.owner import processes_of
+from ...reconcile.run import is_in_own_table
 from ...reconcile.whole_run import JointChange
 from ...trace.compare.frontends import has_proxy_rules
 from ..audit import ModuleAudit, Read
@@ -99,15 +101,20 @@ def with_expectations(audits: Sequence[ModuleAudit], order: ExpectationOrder, co
     return [completed if audited is main else audited for audited in audits]
 
 
+def _writable_plans(audited: ModuleAudit, node: NodeState) -> Sequence[DataplanePlan]:
+    """Return the plans that a run would write. No review writes the rules that kube-proxy or Felix manages."""
+    if audited.result.plans and processes_of(audited.module, node)():
+        return [plan for plan in audited.result.plans if plan and is_in_own_table(plan)]
+    return audited.result.plans
+
+
 def _trace(audits: Sequence[ModuleAudit], order: ExpectationOrder, objects: NodeObjects, node: NodeState,
            lacks_changes: bool) -> tuple[TracedEntries, set[str]]:
     """Return the fact, and ``ModuleAudit.suspects``."""
     if not node.has(NETWORK):
         raise NetfilterError("the saved files lack the routes of this node. metal.nodenet.collect saves them")
     whole = JointChange(node, (PROXY_TABLE, CALICO_TABLE))
-    # No review writes the rules that kube-proxy or Felix manages.
-    plans = {audited.module: audited.result.plans for audited in audits
-             if audited.result.plans and not processes_of(audited.module, node)()}
+    plans = {audited.module: writable for audited in audits if (writable := _writable_plans(audited, node))}
     for plan in chain.from_iterable(plans.values()):
         whole.follow(plan)
     request, layout = objects.with_pods(node), objects.layout

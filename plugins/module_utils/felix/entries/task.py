@@ -53,7 +53,7 @@ class _EntryDetector(Generic[Options]):
             return replace(detection, params=replace(detection.params, exclusive=True))
         if not task.exclusive:
             detection = self._with_other_entries(task, detection, context, earlier)
-        elif task.state == "absent":
+        elif task.state == "absent" and not detection.params.beside_felix:
             detection = replace(detection, warnings=self._unnamed_removals(detection.params, context))
         run_families = context.with_options(detection.run_options).families()
         families = [family for family in run_families if family in (detection.params.families or FAMILIES)]
@@ -101,6 +101,9 @@ class _EntryDetector(Generic[Options]):
     def _listing(self, task: Options, detection: Detection[Options], context: RunContext, earlier: EarlierRuns,
                  recorded: RecordedEntries) -> Listing:
         """Return what the module has in the dataplane that the node uses."""
+        if detection.params.beside_felix:
+            # The chains have Felix's entries. As after a flush, the record has those of earlier tasks.
+            return Listing(NFTABLES if detection.params.nftables else IPTABLES)
         absent = [self.kind.absent(family) for family in FAMILIES]
         iptables, nftables = iptables_listing(context, absent), nftables_listing(context, absent)
         if iptables.families_with_chains and nftables.families_with_chains:

@@ -10,7 +10,7 @@ external address. Like Felix, this code compares addresses as text: ``10.0.0.10`
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.model import IPV4, DesiredState, Tables
@@ -43,7 +43,7 @@ def desired_rules(floating_ips: Iterable[FloatingIP], options: FloatingIPOptions
     # The collection's own table has the rules of those with ports.
     enabled = [floating for floating in enabled if floating.keys.ports is None]
     dnat, snat = aggregate(enabled)
-    warnings += _conflicts(enabled, dnat, snat)
+    warnings += conflict_warnings(enabled)
     if snat and not options.random_fully:
         warnings.append(f"{family}: the installed iptables does not support --random-fully; translating without it")
     to_dnat, to_snat = jump(names.FIP_DNAT), jump(names.FIP_SNAT)
@@ -122,8 +122,9 @@ def mappings_in(rules: Iterable[str]) -> dict[str, str]:
     return mappings
 
 
-def _conflicts(floating_ips: Iterable[FloatingIP], dnat: dict[str, str], snat: dict[str, str]) -> list[str]:
+def conflict_warnings(floating_ips: Sequence[FloatingIP]) -> list[str]:
     """Return a warning for each address that is mapped to several others, with the one that is used."""
+    dnat, snat = aggregate(floating_ips)
     pods: dict[str, dict[str, str]] = {}
     for one in floating_ips:
         pods.setdefault(one.external.text, {})[one.internal.text] = one.endpoint

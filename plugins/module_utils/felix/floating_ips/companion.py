@@ -19,15 +19,14 @@ from ...reconcile.context import RunContext
 from ...reconcile.own_table.dataplane import OwnTableDataplane
 from ..address_names import address_names
 from ..options import FloatingIPOptions
-from .chains import keeping_flows, stale_flows_between
+from .chains import aggregate, keeping_flows, stale_flows_between
 
 
 def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
                  objects: Sequence[Any], context: RunContext) -> OwnTableDataplane:
     """Return the dataplane. ``floating_ips``: the enabled ones of this node. Raises ``ValueError``."""
     families = options.families or FAMILIES
-    own = sorted({floating.external.text: floating for floating in floating_ips
-                  if floating.keys.are_set and floating.external.family in families}.values())
+    own = [floating for floating in _in_own_table(floating_ips, options) if floating.external.family in families]
     if own and options.bpf:
         raise ValueError(f"mappings: {own[0].external.text} has announce, outgoing or ports, which need rules that "
                          "packets do not meet with dataplane: 'bpf'")
@@ -39,7 +38,7 @@ def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
         of_family = [floating for floating in own if floating.external.family == family]
         announced = [floating.external.text for floating in of_family if floating.keys.announce
                      and (floating.is_named or floating.external.text not in options.with_distant_pods)]
-        return render_part(family, of_family, announced, inside.in_family(family))
+        return render_part(family, of_family, announced, inside.in_family(family), options.beside_felix)
 
     def stale_flows(family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:
         selectors = stale_flows_between(rules_of(before, FIP_DNAT), rules_of(after, FIP_DNAT), family)
@@ -47,6 +46,14 @@ def companion_of(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions,
 
     return OwnTableDataplane(FLOATING_IP_MODULE, desired, stale_flows=stale_flows, families=families,
                              address_names=address_names, corrects_sources=options.conntrack_cleanup)
+
+
+def _in_own_table(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions) -> list[FloatingIP]:
+    """Return those that have rules in the table, sorted. Of several pods for an address, Felix's choice counts."""
+    pods = aggregate(floating_ips)[0]
+    return sorted({floating.external.text: floating for floating in floating_ips
+                   if (floating.keys.are_set or options.beside_felix)
+                   and pods[floating.external.text] == floating.internal.text}.values())
 
 
 def _check_outgoing(floating_ips: Sequence[FloatingIP], inside: ClusterAddresses, context: RunContext) -> None:

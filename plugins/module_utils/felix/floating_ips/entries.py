@@ -124,14 +124,16 @@ def _parse(listing: Listing) -> Contents:
 
 def _with_own_table(options: FloatingIPOptions, existing: Entries, context: RunContext) -> FloatingIPOptions:
     """Only the record has the keys of earlier tasks. Raise ``ValueError`` if the node shows that it lacks some."""
-    shown: dict[str, MappingKeys] = {}
+    with_keys: set[str] = set()
+    plain: set[str] = set()
     if OWN_TABLE in context.node.table_names():
-        from ...own_table.floating_rules import keys_in
+        from ...own_table.floating_rules import keys_in, with_all_ports
 
-        shown = {external: keys for family in FAMILIES
-                 for external, keys in keys_in(context.node.own_table(family)).items()}
+        for table in map(context.node.own_table, FAMILIES):
+            with_keys.update(keys_in(table))
+            plain.update(with_all_ports(table))
     known = {key for key, items in existing.items() if any(item.get(name) for item in items for name in MAPPING_KEYS)}
-    if unknown := sorted(shown.keys() - known):
+    if unknown := sorted((with_keys - known) | (plain - existing.keys())):
         raise ValueError(f"exclusive: the table {OWN_TABLE} has rules for {first_names(unknown)} that belong to no "
                          "known entry. Run the module once with all entries and exclusive: true")
     return replace(options, with_distant_pods=with_distant_pods(options, context))

@@ -13,19 +13,23 @@ from typing import Any
 from ...cluster.input import ClusterFile, cluster_objects, inline_mistakes, node_name_of, objects_by_kind, read_input
 from ...cluster.kinds import WORKLOAD_KINDS, names_of_pods
 from ...cluster.lenient import mappings_among
+from ...finding import NOTE, Code
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
-from ...netfilter.nftables.own_table import FLOATING_IP_MODULE
+from ...netfilter.nftables.own_table import FIP_DNAT as OWN_DNAT
+from ...netfilter.nftables.own_table import FLOATING_IP_MODULE, rules_of
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...node_state.local_pods import absent_pods
 from ...node_state.parts.announcements import ANNOUNCEMENTS
 from ...node_state.parts.network import NETWORK
+from ...node_state.state import NodeState
 from ...own_table.floating_ip import FloatingIP
 from ...pods.cluster_pods import ClusterPods
 from ...pods.lookup import PodLookup
 from ...reconcile.context import RunContext
-from ...reconcile.dataplane import DataplanePlan
+from ...reconcile.dataplane import Dataplane, DataplanePlan
 from ...reconcile.definition import Detection, EarlierRuns
 from ...reconcile.origin import Origin
+from ...reconcile.states import BESIDE_FELIX
 from ...reconcile.traffic import RELEASED
 from ..definition import calico_module
 from ..desired import ManagerRules
@@ -35,8 +39,9 @@ from ..module import Manager
 from ..names import FIP_DNAT, FIP_SNAT
 from ..options import KEPT_DISTANT_PODS, FloatingIPOptions
 from ..parameter import Sign
-from ..unread import has_rule, refuse_loss
-from .chains import absent_rules, desired_rules, keeping_flows, stale_flows, stale_table_flows
+from ..unread import has_rule, refuse_loss, rules_in
+from .beside_felix import has_felix_started, is_beside_felix, is_enabled_in_felix, options_of_felix
+from .chains import absent_rules, conflict_warnings, desired_rules, keeping_flows, stale_flows, stale_table_flows
 from .named_pods import (
     LeavingRules,
     inline_floating_ips,
@@ -52,6 +57,11 @@ from .objects import (
     split_bare_addresses,
 )
 
+FELIX_NOT_COMPARED = Code(
+    "felix-floating-ips-not-compared", NOTE,
+    "the mappings were compared, but not the floating IPs that Felix has written from annotations",
+    "Add the Pods and the FelixConfigurations to the input of the audit", whole_node=True)
+
 
 def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:
     """Return the rules for the module's options. Raises ``ValueError`` for invalid input.
@@ -64,7 +74,7 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
     cluster = None if options.has_inline_data else ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
-        endpoints = list(chain.from_iterable(objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values()))
+        endpoints = _endpoints_among(objects)
     if endpoints:
         node_name = node_name_of(options.node_name)
         floating_ips, object_warnings = read_endpoints(endpoints, node_name)
@@ -75,16 +85,48 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
     warnings += [*inline_mistakes("objects", options.objects or (), node_name_of(options.node_name)),
                  *node_address_warnings(floating_ips, context.node.addresses())]
 
-    def desired(family: str, random_fully: bool) -> tuple[ManagerRules, list[str]]:
-        return desired_rules(floating_ips, replace(options, random_fully=random_fully), family)
-
-    manager = Manager(desired, absent_rules, [*warnings, *object_warnings])
     enabled = _enabled(floating_ips, options)
     _add_companion(enabled, options, objects, pods, context)
+    if options.beside_felix:
+        context.warnings += [*warnings, *object_warnings, *conflict_warnings(enabled)]
+        context.finish = lambda result: pods.finish(result)._replace(is_beside_felix=True)
+        return _manager_of_felix(options, objects or ())
+    manager = _manager(floating_ips, options, [*warnings, *object_warnings])
     if not options.conntrack_cleanup:
         return manager
     return manager._replace(stale_flows=(lambda *sides: keeping_flows(stale_flows(*sides), enabled),
                                          lambda *sides: keeping_flows(stale_table_flows(*sides), enabled)))
+
+
+def _endpoints_among(objects: Sequence[Any]) -> list[Any]:
+    return list(chain.from_iterable(objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values()))
+
+
+def _manager(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions, warnings: Sequence[str]) -> Manager:
+    def desired(family: str, random_fully: bool) -> tuple[ManagerRules, list[str]]:
+        return desired_rules(floating_ips, replace(options, random_fully=random_fully), family)
+
+    return Manager(desired, absent_rules, warnings)
+
+
+def _manager_of_felix(options: FloatingIPOptions, objects: Sequence[Any]) -> Manager:
+    """Return the rules that Felix writes for the cluster's objects. Only an audit uses them."""
+    endpoints = [] if options.enabled_in_felix is None else _endpoints_among(objects)
+    floating_ips, warnings = read_endpoints(endpoints, node_name_of(options.node_name)) if endpoints else ([], [])
+    return _manager(floating_ips, replace(options, enabled=bool(options.enabled_in_felix)), warnings)
+
+
+def _build(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
+    """Return the dataplane with Felix's chains. Beside Felix it has none, and the companion has all rules."""
+    is_agent = context.applied_backends is not None
+    if is_agent and not options.beside_felix and has_felix_started(options, context.node):
+        options = replace(options, beside_felix=True)
+    with_chains = _AS_FELIX.build(options, objects, context)
+    if not options.beside_felix or options.enabled_in_felix is not None:
+        return with_chains
+    from ...reconcile.own_table.dataplane import OwnTableDataplane
+
+    return OwnTableDataplane(FLOATING_IP_MODULE, lambda _family: None, families=())
 
 
 def _enabled(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions) -> list[FloatingIP]:
@@ -94,12 +136,19 @@ def _enabled(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions) -> 
     return [floating for floating in floating_ips if options.enabled or floating.openstack]
 
 
+def _needs_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions, context: RunContext) -> bool:
+    node = context.node
+    if context.only_compares and options.mappings is None and node.programs(FELIX_PROGRAMS):
+        # This audit is about Felix's floating IPs. It names the rules of mappings as not compared.
+        return False
+    needs_table = any(floating.keys.are_set or options.beside_felix for floating in floating_ips)
+    return bool(needs_table or OWN_TABLE in node.table_names() or node.read(ANNOUNCEMENTS))
+
+
 def _add_companion(floating_ips: Sequence[FloatingIP], options: FloatingIPOptions, objects: Sequence[Any] | None,
                    pods: PodLookup, context: RunContext) -> None:
     """Give a run the collection's own table, if the node has it or needs it. Other runs load none of its code."""
-    node = context.node
-    if not (any(floating.keys.are_set for floating in floating_ips) or OWN_TABLE in node.table_names()
-            or node.read(ANNOUNCEMENTS)):
+    if not _needs_companion(floating_ips, options, context):
         return
     from .companion import companion_of
 
@@ -144,8 +193,8 @@ def _keep_floating_ips(options: FloatingIPOptions, settings: Mapping[str, Settin
     if is_enabled:
         return Adjustment(explicit=["enabled"])
     replaces_rules = options.state == "present" and not options.saves and options.exclusive
-    is_beside_felix = not options.takeover and context.node.programs(FELIX_PROGRAMS)
-    if "enabled" not in settings or not replaces_rules or is_beside_felix:
+    has_felix = not options.takeover and context.node.programs(FELIX_PROGRAMS)
+    if "enabled" not in settings or not replaces_rules or has_felix:
         return Adjustment()
     is_first_run = not earlier.params and "enabled" not in earlier.explicit
     if earlier.params.get("enabled"):
@@ -168,7 +217,7 @@ def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: 
 def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
             objects: Sequence[Any] | None = None) -> Detection[FloatingIPOptions]:
     """Detect the options, and tell the comparisons of this run which floating IPs have lost their pods."""
-    found = _AS_FELIX.detect(task, context, earlier, objects)
+    found = _with_felix(_AS_FELIX.detect(task, context, earlier, objects), task, context, earlier)
     if task.state == "present" and names_of_pods(task.mappings) and not found.not_compared:
         leaving = LeavingRules(found.params, found.objects or (), context, earlier)
         released, context.misspelled_name = leaving.released(), leaving.misspelled_pod()
@@ -178,6 +227,28 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
         return found
     found = _with_inside(found, context, earlier)
     return replace(found, params=replace(found.params, with_distant_pods=with_distant_pods(found.params, context)))
+
+
+def _with_felix(detection: Detection[FloatingIPOptions], task: FloatingIPOptions, context: RunContext,
+                earlier: EarlierRuns) -> Detection[FloatingIPOptions]:
+    """Find out whether the mappings are beside Felix, and whether an audit can compare Felix's own floating IPs."""
+    if detection.not_compared or not is_beside_felix(detection.params, context.node, earlier):
+        return detection
+    options, warnings = replace(detection.params, beside_felix=True), list(detection.warnings)
+    if context.only_compares and task.state == "present":
+        objects = detection.objects or ()
+        of_felix = _AS_FELIX.detect(options_of_felix(task), context, EarlierRuns(), objects)
+        if (enabled := is_enabled_in_felix(of_felix, objects)) is not None:
+            return replace(detection, params=replace(options, enabled_in_felix=enabled))
+        if _felix_has_floating_ips(options, context):
+            warnings.append(FELIX_NOT_COMPARED.message(
+                "Felix's own floating IPs are not compared, because the input lacks Pods or FelixConfigurations"))
+    return replace(detection, params=options, warnings=warnings, newer=None)
+
+
+def _felix_has_floating_ips(options: FloatingIPOptions, context: RunContext) -> bool:
+    ours = {rule for family in context.families() for rule in rules_of(context.node.own_table(family), OWN_DNAT)}
+    return not ours.issuperset(rules_in(options, context, Sign(FIP_DNAT)))
 
 
 def _with_inside(detection: Detection[FloatingIPOptions], context: RunContext,
@@ -204,11 +275,17 @@ def with_distant_pods(options: FloatingIPOptions, context: RunContext) -> list[s
 
 
 def _kept(options: FloatingIPOptions, plan: DataplanePlan) -> dict[str, Any]:
-    """Keep where the pods were, because none has started yet when a node restores its rules at boot."""
+    """Keep where the pods were, and whether Felix ran. Neither has started when a node restores its rules at boot."""
     distant = {KEPT_DISTANT_PODS: list(options.with_distant_pods)} if options.with_distant_pods else {}
-    return {**_AS_FELIX.kept(options, plan), **distant, **(options.inside.to_kept() if options.inside else {})}
+    felix = {BESIDE_FELIX: True} if options.beside_felix else {}
+    return {**_AS_FELIX.kept(options, plan), **distant, **felix, **(options.inside.to_kept() if options.inside else {})}
+
+
+def _observed_changes(options: FloatingIPOptions, node: NodeState,
+                      plans: Sequence[DataplanePlan]) -> dict[str, tuple[Any, Any]]:
+    return {} if options.beside_felix else _AS_FELIX.observed_changes(options, node, plans)
 
 
 _AS_FELIX = calico_module(
     "floating_ip", FloatingIPOptions, read_manager, absent_rules, _keep_floating_ips, needed_kinds=needed_kinds)
-FLOATING_IP = replace(_AS_FELIX, detect=_detect, kept=_kept)
+FLOATING_IP = replace(_AS_FELIX, build=_build, detect=_detect, kept=_kept, observed_changes=_observed_changes)

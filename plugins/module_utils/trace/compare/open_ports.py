@@ -8,7 +8,7 @@ from __future__ import annotations
 from ...netfilter.nftables.own_table import FIP_DNAT, TABLE
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Packets
-from ..model.ranges import Ranges, intersect
+from ..model.ranges import ANY, Ranges, intersect
 from .affected import Destination, matching
 
 #: Each protocol with its ports.
@@ -25,7 +25,7 @@ def open_ports_in(rules: RuleSet) -> dict[Ranges, OpenPorts]:
         for packets in (branch.entered for branch in matching(model, rule, Destination()) if branch.original):
             by_address[packets.destination] = (*by_address.get(packets.destination, ()),
                                                (packets.protocol, packets.destination_port))
-    return by_address
+    return {address: ports for address, ports in by_address.items() if ports[0][0] != ANY}
 
 
 def has_open_port(packets: Packets, ports: OpenPorts) -> bool:

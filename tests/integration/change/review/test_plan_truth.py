@@ -65,8 +65,9 @@ def test_the_table_of_a_felix_that_has_ended_still_decides_about_packets(host: N
     planned = run(host, check=True, **task, dataplane="iptables")
     assert planned["traffic"]["effects"] == {}
     assert planned["option_changes"] == [{"name": "dataplane", "before": "nftables", "after": "iptables"}]
-    assert planned["warnings"] == ["Calico in nftables mode is or was in use on this node (nftables table calico). "
-                                   "Stop it first if it still runs. Then set takeover: true."]
+    [warning] = planned["warnings"]
+    assert warning.startswith("Calico in nftables mode is or was in use on this node (nftables table calico). Set ")
+    assert warning.endswith("Only if Felix writes no rules, set takeover: true.")
 
 
 @pytest.mark.sampled(every=6)

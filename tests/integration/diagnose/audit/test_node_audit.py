@@ -162,7 +162,7 @@ def test_felix_is_recognised_as_a_subcommand(nft_node, tmp_path, component):
         started.stdout.readline()
         task = {"module": calico_masq, "pools": [{"cidr": "10.244.0.0/16"}]}
         mode = nft_node.module(check=True, **task)["detected"]["insert_mode"]["value"]
-        refused = "Stop it first" in nft_node.module(**task).get("msg", "")
+        refused = "takeover: true" in nft_node.module(**task).get("msg", "")
         assert (mode, refused) == (("append", True) if component == "felix" else ("insert", False))
         assert "secret" not in str(decompress(ask(nft_node, request([])._replace(keep_state=True))["state"]))
 

@@ -178,15 +178,16 @@ def felix(nft_node: Node, tmp_path: Path) -> Iterator[Node]:
         yield nft_node
 
 
-@pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__.rpartition(".")[2])
-@pytest.mark.sampled(every=4)
+@pytest.mark.parametrize("module", [module for module in MODULES if module is not floating_ip],
+                         ids=lambda module: module.__name__.rpartition(".")[2])
+@pytest.mark.sampled(every=3)
 def test_run_beside_felix_needs_takeover(felix: Node, module: Any) -> None:
     arguments = {"module": module, **MODULES[module]}
     before = everything(felix)
     refused = felix.module(**arguments)
     assert refused["failed"]
     assert "calico-node is running on this node (pid " in refused["msg"]
-    assert "takeover: true" in refused["msg"]
+    assert "takeover: true" in refused["msg"] and "Stop" not in refused["msg"]
     assert everything(felix) == before
     audit = felix.module(check=True, **arguments)
     assert audit["changed"]
