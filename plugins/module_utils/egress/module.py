@@ -18,6 +18,7 @@ from ..netfilter.nftables.model import NftTable
 from ..netfilter.nftables.own_table import EGRESS_MODULE, with_announced
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.addresses import ADDRESSES
+from ..own_table.entry_checks import refuse_empty_key, refuse_group_addresses
 from ..pods.cluster_pods import ClusterPods
 from ..pods.local import LOCAL_PODS
 from ..pods.lookup import PodLookup, describe_gone, unknown_pods
@@ -144,6 +145,9 @@ def _detect(options: EgressOptions, context: RunContext, earlier: EarlierRuns,
     """Find the name of the node, and what is inside the cluster."""
     if not options.has_desired_state:
         return Detection(options)
+    refuse_empty_key(options, "to", "all that is outside the cluster")
+    with_address = [entry for entry in read_entries(options.entries or (), []) if entry.address != KEEP]
+    refuse_group_addresses([(f"{entry.place}: address", entry.address) for entry in with_address], context.node)
     warnings: list[str] = []
     name, is_node, objects = find_own_node(node_name_of(options.node_name or context.node.hostname()), options,
                                            cluster_objects(options, objects, warnings), warnings, context.node)

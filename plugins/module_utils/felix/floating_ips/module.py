@@ -22,6 +22,7 @@ from ...node_state.local_pods import absent_pods
 from ...node_state.parts.announcements import ANNOUNCEMENTS
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
+from ...own_table.entry_checks import refuse_empty_key, refuse_group_addresses
 from ...own_table.floating_ip import FloatingIP
 from ...pods.cluster_pods import ClusterPods
 from ...pods.lookup import PodLookup
@@ -50,6 +51,7 @@ from .named_pods import (
 )
 from .objects import (
     check_keys,
+    external_addresses,
     named_mappings,
     node_address_warnings,
     read_endpoints,
@@ -217,6 +219,8 @@ def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: 
 def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
             objects: Sequence[Any] | None = None) -> Detection[FloatingIPOptions]:
     """Detect the options, and tell the comparisons of this run which floating IPs have lost their pods."""
+    if task.has_desired_state and task.mappings and not task.removes_entries:
+        _check_mappings(task, context.node)
     found = _with_felix(_AS_FELIX.detect(task, context, earlier, objects), task, context, earlier)
     if task.state == "present" and names_of_pods(task.mappings) and not found.not_compared:
         leaving = LeavingRules(found.params, found.objects or (), context, earlier)
@@ -227,6 +231,11 @@ def _detect(task: FloatingIPOptions, context: RunContext, earlier: EarlierRuns,
         return found
     found = _with_inside(found, context, earlier)
     return replace(found, params=replace(found.params, with_distant_pods=with_distant_pods(found.params, context)))
+
+
+def _check_mappings(task: FloatingIPOptions, node: NodeState) -> None:
+    refuse_empty_key(task, "ports", "all ports")
+    refuse_group_addresses(external_addresses(task.mappings or ()), node)
 
 
 def _with_felix(detection: Detection[FloatingIPOptions], task: FloatingIPOptions, context: RunContext,

@@ -96,6 +96,12 @@ def named_mappings(raws: Iterable[object], warnings: list[str]) -> Iterator[Name
                                read_keys(item, raw), exported)
 
 
+def external_addresses(raws: Iterable[object]) -> Iterator[tuple[str, str]]:
+    """Yield the place and the value of each key ``external``. Raises :class:`ObjectError`."""
+    for place, raw in flatten_lists("mappings", raws):
+        yield f"{place}: external", read_address(FieldReader(place, raw, []), "external", raw.get("external")).text
+
+
 def check_keys(raws: Iterable[object]) -> None:
     """Raise :class:`ObjectError` if two mappings have one address, and one of them has a key that goes beyond Felix."""
     first: dict[str, tuple[str, Any]] = {}
