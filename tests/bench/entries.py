@@ -3,10 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Measure how the cost of effects grows: ``python tests/bench/entries.py [CASE[:DATAPLANE] …]`` (as root).
 
-The cases are ``ranges``, ``floating_ips``, ``pools`` and ``review``. Each runs with a tenth of its entries, and with
-all. The node has its pods on a bridge. In the case ``floating_ips``, each pod has the rules that the bridge plugin
-writes with ``ipMasq``. The figures are the CPU seconds of all processes: those of a module's task on the node, with its
-default checks, or for ``review`` those of the whole ``site.yml --check``. The exit status is 1 if a limit is exceeded.
+The cases are ``ranges``, ``floating_ips``, ``pools``, and the reviews ``review``, ``announced`` and ``one_pod``. The
+last two have mappings with ``announce`` and ``ports``, for many pods or for one. Each case runs with a tenth of its
+entries, and with all. The node has its pods on a bridge. In the case ``floating_ips``, each pod has the rules that the
+bridge plugin writes with ``ipMasq``. The figures are the CPU seconds of all processes: those of a module's task on the
+node, with its default checks, or for a review those of the whole ``site.yml --check``. The exit status is 1 if a limit
+is exceeded.
 """
 
 from __future__ import annotations
@@ -23,13 +25,24 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from support.harness.fleet import Fleet
 from support.harness.node import node
-from support.samples.many_entries import add_bridge, add_ip_masq, blocked_ranges, floating_ips, pools
+from support.samples.many_entries import (
+    add_bridge,
+    add_ip_masq,
+    add_neighbours,
+    announced_floating_ips,
+    blocked_ranges,
+    floating_ips,
+    floating_ips_of_one_pod,
+    pools,
+)
 
 #: The module, its option, the function for the entries, their number, and the most CPU seconds.
 CASES = {"ranges": ("service_loop_block", "cidrs", blocked_ranges, 1000, 2),
          "floating_ips": ("floating_ip", "mappings", floating_ips, 500, 2),
          "pools": ("calico_masq", "pools", pools, 1000, None),
-         "review": ("", "calico_nat_floating_ip_mappings", floating_ips, 2000, 20)}
+         "review": ("", "calico_nat_floating_ip_mappings", floating_ips, 2000, 20),
+         "announced": ("", "calico_nat_floating_ip_mappings", announced_floating_ips, 600, 15),
+         "one_pod": ("", "calico_nat_floating_ip_mappings", floating_ips_of_one_pod, 600, 15)}
 #: Ten times the entries may cost so many times as much.
 MOST_GROWTH = 12
 RUNS = ("first write", "no change", "one change")
@@ -58,13 +71,15 @@ def run_role(folder, *arguments):
 
 
 def costs(case, dataplane, count):
-    """Yield the CPU seconds of each of the runs. The review has only the first."""
+    """Yield the CPU seconds of each of the runs. A review has only the first."""
     module, option, make_entries, *_limits = CASES[case]
     entries = make_entries(count + 1)
     with tempfile.TemporaryDirectory() as name, node() as host:
         folder = Path(name)
         add_bridge(host)
-        if case == "review":
+        if case in ("announced", "one_pod"):
+            add_neighbours(host)
+        if not module:
             fleet = Fleet(folder, {"node1": host}, node_kube_nat=False, node_calico_nat=True, node_families=["ipv4"],
                           node_prerequisites=False, persistence_units="never", calico_nat_dataplane=dataplane,
                           calico_nat_masq_pools=pools(1), **{option: entries[:count]})

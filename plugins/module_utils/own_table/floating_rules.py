@@ -48,9 +48,7 @@ def render_part(family: str, floating_ips: Sequence[FloatingIP], announced: Coll
     translated = [floating for floating in floating_ips if floating.keys.ports or beside_felix]
     if translated:
         chains.update(_dnat_chains(ip, translated))
-    # A pod that connects to its own floating IP would not accept a packet from its own address.
-    snat = [f"{ip} daddr {internal.text} {ip} saddr {internal.text} snat to {external.text}"
-            for external, internal, *_rest in translated]
+    snat = _hairpin_rules(ip, translated)
     if outgoing := [floating for floating in floating_ips if floating.keys.outgoing]:
         if inside.nodes:
             sets[own_table.FIP_NODES] = set_of_addresses(family, inside.nodes)
@@ -66,6 +64,14 @@ def _dnat_chains(ip: str, floating_ips: Sequence[FloatingIP]) -> dict[str, NftCh
     for name, hook in ((own_table.FIP_PREROUTING, "prerouting"), (own_table.FIP_OUTPUT, "output")):
         chains[name] = base_chain("nat", hook, _DNAT_PRIORITY, [f"jump {own_table.FIP_DNAT}"])
     return chains
+
+
+def _hairpin_rules(ip: str, floating_ips: Sequence[FloatingIP]) -> list[str]:
+    """Return one rule for each pod, which would not accept a packet from its own address. It uses the first address."""
+    sources: dict[str, str] = {}
+    for floating in floating_ips:
+        sources.setdefault(floating.internal.text, floating.external.text)
+    return [f"{ip} daddr {pod} {ip} saddr {pod} snat to {source}" for pod, source in sources.items()]
 
 
 def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> NftChain:

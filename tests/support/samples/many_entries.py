@@ -15,6 +15,17 @@ def floating_ips(count):
              "internal": f"10.244.{number // 120}.{number % 120 * 2 + 2}"} for number in range(count)]
 
 
+def announced_floating_ips(count):
+    """They have three lists of ports in turn."""
+    ports = [[80, 443], [25], [53, "53/udp"]]
+    return [{**mapping, "announce": True, "ports": ports[number % 3]}
+            for number, mapping in enumerate(floating_ips(count))]
+
+
+def floating_ips_of_one_pod(count):
+    return [{**mapping, "internal": "10.244.0.2"} for mapping in announced_floating_ips(count)]
+
+
 def pools(count):
     """The first one has the node's pods. Every second one is masqueraded."""
     return [{"cidr": cidr, "masquerade": number % 2 == 0}
@@ -31,6 +42,12 @@ def add_bridge(host):
     # The place of a jump is traced only beside other rules.
     host.load("ipv4", "*filter\n-A FORWARD -m conntrack --ctstate INVALID -j DROP\nCOMMIT\n"
                       "*nat\n-A POSTROUTING -s 172.17.0.0/16 -j MASQUERADE\nCOMMIT\n")
+
+
+def add_neighbours(host):
+    """Give a node a link with the subnet of ``floating_ips``, on which nobody answers."""
+    host.exec("sh", "-ec", "ip link add lan0 up type veth peer name lan1; ip link set lan1 up\n"
+              "ip addr add 198.18.0.1/16 dev lan0")
 
 
 def add_ip_masq(host, pods):

@@ -90,3 +90,10 @@ def test_bad_input_is_refused_before_any_write(site):
             ([{"external": "192.0.2.25", "internal": "10.9.9.9", "outgoing": True}], "no known network of pods has")]:
         assert message in site.run(floating_ip, mappings=entries)["msg"]
     assert site.rules() == before
+
+
+def test_a_pod_with_many_addresses_has_one_rule_for_connections_to_itself(nft_node):
+    """With a rule for each address, the cost of a review grew with the square of their number."""
+    many = [{"external": f"203.0.113.{number}", "internal": "10.244.1.5", "ports": [25]} for number in (3, 2, 4)]
+    text = nft_node.module(module=floating_ip, mappings=many, state="rendered")["rendered"]["ipv4"]["nodenet"]
+    assert [line.split()[-1] for line in text.splitlines() if "snat to" in line] == ["203.0.113.2"]
