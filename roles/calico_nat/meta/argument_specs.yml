@@ -146,7 +146,8 @@ argument_specs:
             type: str
           external:
             description:
-              - The external address.
+              - The external address. It must not be a multicast, network or broadcast
+                address.
             type: str
             required: true
           internal:
@@ -164,6 +165,7 @@ argument_specs:
               - Only these ports are reachable, such as V(25), V(53/udp) or V(8000-8010).
                 The default protocol is TCP. All other new connections are dropped,
                 also ping. Open connections stay.
+              - The key must not be empty. To open all ports, leave it out.
               - Such a mapping has no rule in Felix's chains, so that no flush can
                 leave it open.
             type: list
