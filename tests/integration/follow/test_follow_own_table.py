@@ -119,3 +119,16 @@ def test_healing_does_not_take_the_one_saved_node_for_the_whole_cluster(site):
     site.node.exec("nft", "delete table ip nodenet")
     site.agent.ok("heal")
     assert site.tables() == before
+
+
+@pytest.mark.slow
+def test_a_mapping_follows_its_pod_beside_felix_also_while_that_is_stopped(nft_agent, tmp_path):
+    with addressed_node(nft_agent, shows_names=True) as site:
+        with running("calico-node", site.node, tmp_path):
+            site.run(floating_ip, mappings=[{key: value for key, value in MAPPING.items() if key != "ports"}])
+        with followed(site, sync_period=600) as (_api, program):
+            site.end_pod("mail/smtp-0")
+            program.wait(lambda: not site.tables())
+            site.start_pod("mail/smtp-0", "10.244.1.26")
+            program.wait(lambda: "10.244.1.26" in site.tables() and site.announcements())
+            assert site.is_open(25) and "cali-" not in site.node.save("ipv4")

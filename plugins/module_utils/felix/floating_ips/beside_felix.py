@@ -17,6 +17,7 @@ from ...cluster.kinds import WORKLOAD_KINDS, kinds_read
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...node_state.state import NodeState
+from ...own_table.floating_rules import with_all_ports
 from ...reconcile.definition import Detection, EarlierRuns
 from ...reconcile.origin import Origin
 from ...reconcile.states import BESIDE_FELIX
@@ -44,11 +45,7 @@ def _can_leave_chains(options: FloatingIPOptions, node: NodeState) -> bool:
 
 def _has_plain_mappings(node: NodeState) -> bool:
     """Return whether the table has a mapping without ``ports``. A task that stores nothing leaves no other sign."""
-    if OWN_TABLE not in node.table_names():
-        return False
-    from ...own_table.floating_rules import with_all_ports
-
-    return any(with_all_ports(node.own_table(family)) for family in FAMILIES)
+    return OWN_TABLE in node.table_names() and any(with_all_ports(node.own_table(family)) for family in FAMILIES)
 
 
 def options_of_felix(task: FloatingIPOptions) -> FloatingIPOptions:
