@@ -129,6 +129,35 @@
   file: plugins/module_utils/netfilter/nftables/egress_rules.py
   old: "has_set) for rule in rules)"
   new: "has_set) for rule in rules[::-1])"
+- what: An egress entry translates the connections to a Service
+  scenario: egress_nat
+  file: plugins/module_utils/netfilter/nftables/own_table.py
+  old: '["ct status dnat return", '
+  new: "["
+- what: A floating IP with ports has all its ports open
+  tests: tests/integration/write/floating_ip/test_mapping_keys.py
+  test: test_the_address_works_in_both_directions_and_no_flush_opens_it
+  file: plugins/module_utils/own_table/floating_rules.py
+  old: 'yield f"{ip} daddr {floating.external.text} drop"'
+  new: 'yield f"{ip} daddr {floating.external.text} dnat to {floating.internal.text}"'
+- what: A pod does not leave with its floating IP
+  tests: tests/integration/write/floating_ip/test_mapping_keys.py
+  test: test_the_address_works_in_both_directions_and_no_flush_opens_it
+  file: plugins/module_utils/own_table/floating_rules.py
+  old: 'snat.append(f"jump {own_table.FIP_OUTGOING}")'
+  new: "pass"
+- what: The restore at boot writes the chains of a Felix that has not started yet
+  tests: tests/integration/write/floating_ip/test_beside_felix.py
+  test: test_healing_and_the_restore_write_no_chain_before_felix_has_started
+  file: plugins/module_utils/felix/options.py
+  old: "beside_felix=bool(kept.get(BESIDE_FELIX))"
+  new: "beside_felix=False"
+- what: An empty key of an entry opens everything
+  tests: tests/integration/write/floating_ip/test_entry_checks.py
+  test: test_an_empty_key_is_refused_and_a_missing_one_is_not
+  file: plugins/module_utils/own_table/entry_checks.py
+  old: "for blank in read_blanks(options.blanks):"
+  new: "for blank in read_blanks(None):"
 - what: A node cannot connect to a floating IP
   scenario: floating_ip
   file: plugins/module_utils/felix/floating_ips/chains.py

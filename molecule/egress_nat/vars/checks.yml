@@ -23,8 +23,12 @@ checks_applied:
      to: "tcp 2001:db8::101 8080", replies_from: [client], client_addresses: ["fd00:172:18::11"]}
   - {name: other node is not outside, from: node-1/api-1,
      to: tcp 172.18.0.12 8080, replies_from: [node-2], client_addresses: [172.18.0.11]}
+  - {name: Service with an endpoint outside, from: node-1/api-1,
+     to: tcp 10.96.0.90 80, replies_from: [client], client_addresses: [172.18.0.11]}
 
 checks_changed:
+  - {name: Service with an endpoint outside, from: node-1/web-1-1,
+     to: tcp 10.96.0.90 80, replies_from: [client], client_addresses: [172.18.0.11]}
   - {name: new namespace, from: node-1/web-1-1,
      to: tcp 192.0.2.100 8080, replies_from: [client], client_addresses: [172.18.1.11]}
   - {name: new namespace on the other node, from: node-2/web-2-1,
