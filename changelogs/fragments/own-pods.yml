@@ -12,8 +12,8 @@ breaking_changes:
     remove ``nodenet_follow_floating_ips``, and run the playbook ``follow`` again. A node that has another
     ``podLogsDir`` and no cache of the CNI needs a run with an export for each new pod.
   - >-
-    Modules (can change rules) - A floating IP gets no rule for a pod of the export if its node has other pods, but none at its
-    address. Export the Pods again.
+    Modules (can change rules) - A floating IP gets no rule for a pod of the export if its node has other pods, but
+    none at its address. Export the Pods again.
 minor_changes:
   - >-
     Modules - A pod's name in ``from`` of an egress entry can end with ``*``. So can that of an expectation.

@@ -18,6 +18,7 @@ from ...netfilter.rules.addresses import family_of, parse_address
 from ...node_state.local_pods import may_have_pod
 from ...own_table.floating_ip import FloatingIP
 from ...pods.cluster_pods import ClusterPods
+from ...pods.local import LOCAL_PODS
 from ...pods.lookup import PodLookup, describe_gone, unknown_pods
 from ...pods.selection import SelectedPod
 from ...reconcile.context import RunContext
@@ -189,7 +190,8 @@ class LeavingRules:
             if self._pods.shows_names and (name := self._pods.directory.name_at(old)):
                 return (f"{place}: endpoint: {pod!r} is no pod of this node, and the floating IP {external.text} leads "
                         f"to {name}, which runs.")
-            if not self._pods.shows_names and old in self._exported:
+            # On a node without any pod, the objects have given the rule.
+            if old in self._exported and not (self._pods.shows_names and self._node.read(LOCAL_PODS)):
                 return (f"{place}: endpoint: {pod!r} is no running pod in the cluster's objects, and the floating IP "
                         f"{external.text} leads to a pod that runs, at {old}.")
         return ""

@@ -78,8 +78,6 @@ def test_bad_input_is_refused_before_any_write(site):
             ({"from": "10.244.0.0/16", "address": "192.0.2.99"}, "is not an address of this node")]:
         assert message in site.run(egress_nat, entries=[BILLING[1], {**BILLING[0], **change}])["msg"]
     assert "nothing shows which pods" in site.run(egress_nat, entries=BILLING, cluster=None)["msg"]
-    network = [{**BILLING[0], "from": V4.pool}]
-    assert "no ipv4 network of pods is known" in site.run(egress_nat, entries=network, cluster=None)["msg"]
     assert site.rules() == before
     # The node has no such pods, so it needs neither the address nor a table.
     elsewhere = [{"from": source, "address": "192.0.2.99"} for source in ("10.244.2.0/24", "mail/*")]

@@ -114,7 +114,7 @@ class Role:
             own["node_cluster"], blanks = self.snapshot(own.pop(OBJECTS))
         values = {**self.base, **own}
         variables = Variables(values, Templar(None, variables=values))
-        modules = selected_modules(variables, PARTS, RoleRequest())
+        modules = selected_modules(variables, PARTS, RoleRequest(), has_cluster=False)
         check_node_values(variables, modules)
         return {module: role_options(module, {}, variables, blanks) for module in modules}
 
