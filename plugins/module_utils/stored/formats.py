@@ -103,8 +103,8 @@ RUN_HISTORY = Format("run history")
 OLD_SETTINGS = Format("old settings of the system")
 #: An agent that does not know this file leaves it alone, so it is not among ``AGENT_FORMATS``.
 LATER_CHANGES = Format("later changes")
-#: The same holds for this one.
-RUN_WRITES = Format("writes of runs")
+#: The same holds for this one. Version 2 adds ``beside_felix``.
+RUN_WRITES = Format("writes of runs", [dict])
 #: And for this one.
 #: Version 2 adds ``is_built_in``, ``is_hopeless``, ``is_optional`` and ``hopeless``, each with a default.
 #: Version 3 adds ``seen_as``, ``gets_source``, ``other_source`` and ``client_nodes``, each with a default.

@@ -137,6 +137,4 @@ def _replace(state_dir: StateDir, run: RunWrites) -> None:
 
 
 def _write(state_dir: StateDir, runs: Sequence[RunWrites]) -> None:
-    # An earlier release takes a file with an unknown key for a damaged one, so only runs beside Felix get theirs.
-    records = [{key: value for key, value in run._asdict().items() if value or key != "beside_felix"} for run in runs]
-    state_dir.write_json({"runs": records}, *WRITES)
+    state_dir.write_json({"runs": [run._asdict() for run in runs]}, *WRITES)
