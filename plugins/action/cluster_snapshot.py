@@ -120,7 +120,7 @@ class ActionModule(ActionBase):
                 "workloads": workloads}
 
     def _cluster_pods(self, options: dict[str, Any], source: str, items: list[Any],
-                       listings: dict[str, Listing]) -> tuple[ClusterPods, list[Any]]:
+                      listings: dict[str, Listing]) -> tuple[ClusterPods, list[Any]]:
         """Return the index, and the objects for the snapshot. These are the same whichever hosts have mappings."""
         if sha256_in_name(source):
             return saved_cluster_pods(source), items
