@@ -203,6 +203,8 @@ def test_a_refusal_names_the_setting_of_calico(nft_node, tmp_path, module, optio
 
 
 @pytest.mark.slow
+@pytest.mark.play
+@pytest.mark.ci
 def test_a_review_fails_if_felix_makes_the_write_refuse(nft_node, tmp_path):
     fleet = Fleet(tmp_path, {"node1": nft_node}, node_kube_nat=False, node_prerequisites=False,
                   persistence_units="never", calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}])
