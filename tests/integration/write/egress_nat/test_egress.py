@@ -81,4 +81,4 @@ def test_bad_input_is_refused_before_any_write(site):
     assert site.rules() == before
     # The node has no such pods, so it needs neither the address nor a table.
     elsewhere = [{"from": source, "address": "192.0.2.99"} for source in ("10.244.2.0/24", "mail/*")]
-    assert not site.write(egress_nat, entries=elsewhere)["changed"]
+    assert not site.write(egress_nat, entries=elsewhere)["diff"] and site.rules() == before

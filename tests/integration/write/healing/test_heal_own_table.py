@@ -52,7 +52,7 @@ def test_healing_ends_an_entry_whose_address_another_pod_has(nft_agent):
 
 @pytest.mark.slow
 def test_the_restore_needs_no_network_and_healing_completes_it(nft_agent):
-    with addressed_node(nft_agent) as site:
+    with addressed_node(nft_agent, shows_names=True) as site:
         site.write_all()
         site.run(egress_nat, entries=[{"from": "10.244.1.0/24", "address": PARTNER}])
         nft_agent.node.ip("link", "del", "up0")
@@ -60,7 +60,8 @@ def test_the_restore_needs_no_network_and_healing_completes_it(nft_agent):
             site.end_pod(name)
         nft_agent.node.close()
         nft_agent.node.open()
-        assert f"{FLOATING} cannot be announced" in nft_agent.ok("restore")
+        nft_agent.ok("restore")
+        assert FLOATING not in site.tables()
         site.connect()
         site.start_pod("mail/smtp-0", "10.244.1.25")
         site.start_pod("billing/api", BILLING)
