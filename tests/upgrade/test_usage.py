@@ -76,6 +76,6 @@ def test_verify_passes_after_apply_in_a_cluster_with_calico(fleet, one):
     fleet.playbook("apply", nodenet_commit_confirm=False, **source).ok()
     assert "1 node: 1 ok" in fleet.playbook("verify", **source).ok().flat
     one.iptables("-t", "nat", "-N", "cali-nat-outgoing")
-    fleet.playbook("verify", **source).failed("calico_masq: missing", "unless you set node_calico_nat: true")
+    fleet.playbook("verify", **source).failed("calico_masq: missing", "or node_calico_nat: true")
     assert "Set node_calico_nat: true" in fleet.playbook("plan", **source).ok().flat
     assert "node_calico_nat" not in fleet.playbook("plan", node_calico_nat=False, **source).ok().flat

@@ -77,7 +77,7 @@ def test_tags_change_no_writer(stack: ExitStack, tmp_path: Path) -> None:
 
 
 @pytest.mark.ci
-def test_a_review_beside_kube_proxy_in_another_mode_refuses_no_loss(stack: ExitStack, tmp_path: Path) -> None:
+def test_a_review_beside_kube_proxy_in_another_mode_refuses_no_loss(tmp_path: Path, stack: ExitStack) -> None:
     site = Site(stack, tmp_path, "role")
     pages = {"/configz": '{"kubeproxy.config.k8s.io": {}}', "/proxyMode": "nftables", "/metrics": ""}
     stack.enter_context(kube_proxy(site.fleet.nodes["node1"], tmp_path, pages))
