@@ -65,10 +65,12 @@ class Machine:
                                "ip link add name ended type veth; ip link delete ended")
         if network:
             sandbox = f"{pod}-{secrets.token_hex(4)}"
+            path = f"/run/netns/{sandbox}"
             subprocess.run(["nsenter", f"--target={self._pid}", f"--net=/run/netns/{network.name}", *_NAMESPACES, "sh",
-                            "-ec", f"touch /run/{sandbox}; mount --bind /proc/self/ns/net /run/{sandbox}"], check=True)
+                            "-ec", f"mkdir -p /run/netns; touch {path}; mount --bind /proc/self/ns/net {path}"],
+                           check=True)
             self.write(f"/var/lib/cni/results/{sandbox}", json.dumps({
-                "containerId": sandbox, "ifName": "eth0", "netns": f"/run/{sandbox}",
+                "containerId": sandbox, "ifName": "eth0", "netns": path,
                 "cniArgs": [["K8S_POD_NAMESPACE", namespace], ["K8S_POD_NAME", pod]],
                 "result": {"ips": [{"address": f"{address}/32"}]}}))
 

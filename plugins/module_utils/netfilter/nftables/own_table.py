@@ -71,6 +71,13 @@ def announced_in(table: NftTable | None) -> list[str]:
     return sorted({address for name, _chain in _ANNOUNCING.values() if name in sets for address in sets[name].elements})
 
 
+def as_compared(table: NftTable | None) -> NftTable:
+    """Return a table without the drop for announced egress addresses. No machine may have one, so it loses nothing."""
+    whole = table or EMPTY_TABLE
+    return whole._replace(chains={name: chain for name, chain in whole.chains.items()
+                                  if name != _ANNOUNCING[EGRESS_MODULE][1]})
+
+
 def with_announced(part: NftTable | None, module: str, family: str, addresses: Collection[str]) -> NftTable | None:
     """Add addresses to announce, and a chain that drops their packets if nothing translates them. They would circle."""
     if not addresses:

@@ -19,7 +19,15 @@ from ...netfilter.kernel.programs import OtherProgram
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.listing import table_text
 from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
-from ...netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, TABLE, announced_in, part_of, with_part
+from ...netfilter.nftables.own_table import (
+    EGRESS_MODULE,
+    FLOATING_IP_MODULE,
+    TABLE,
+    announced_in,
+    as_compared,
+    part_of,
+    with_part,
+)
 from ...netfilter.nftables.summary import hash_tables
 from ...netfilter.source_flows import SourceChange, entry_chains
 from ...node_state.from_kernel import KernelState
@@ -169,7 +177,7 @@ class OwnTablePlan(NftablesPlan):
         plan = self.tables.get(change.before.family)
         if plan is None or not (plan.before or plan.after):
             return change
-        before, after = (rules.with_tables({**rules.tables, TABLE: table or EMPTY_TABLE})
+        before, after = (rules.with_tables({**rules.tables, TABLE: as_compared(table)})
                          for rules, table in ((change.before, plan.before), (change.after, plan.after)))
         names = self._address_names(change.before, after) if plan else change.addresses.names
         return change._replace(before=before, after=after, addresses=change.addresses._replace(names=names))

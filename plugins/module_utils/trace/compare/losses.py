@@ -211,7 +211,7 @@ class LossJudge:
         failures: dict[tuple[Failure, Ranges], float] = defaultdict(float)
         for outcome, share in shares.items():
             if failure := self._failure(outcome, path, pools):
-                source = foreign_address(self._rules.before, outcome.new_source)
+                source = foreign_address(self._rules.before, outcome.new_source, self._rules.after)
                 failures[failure, source if failure == Failure.FOREIGN_SOURCE else ()] += share
         return failures
 
@@ -238,7 +238,8 @@ class LossJudge:
     def _failure_of_replies(self, outcome: Outcome, path: _Path, pools: Pools) -> Failure | None:
         if outcome.new_source:
             # A pod that connects to its own floating IP gets that address as its source.
-            is_foreign = outcome.address != path.sources and foreign_address(self._rules.before, outcome.new_source)
+            is_foreign = outcome.address != path.sources and foreign_address(
+                self._rules.before, outcome.new_source, self._rules.after)
             return Failure.FOREIGN_SOURCE if is_foreign and self._has_clients(path) else None
         if path.from_node:
             return None

@@ -9,6 +9,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.own_table import EGRESS_MODULE, TABLE, announced_in, part_of
 from ..evaluate.rule_set import RuleSet
 from ..model.actions import NODE_ADDRESS
 from ..model.describe import LOCALHOST, describe_endpoint, networks
@@ -139,10 +141,18 @@ def node_port_addresses(rules: RuleSet, changes: Sequence[TrafficChange]) -> dic
     return {"stopped_addresses": names} if is_stopped and subtract(own_addresses(rules), addresses) else {}
 
 
-def foreign_address(rules: RuleSet, source: str) -> Ranges:
-    """Return the addresses of a new source if the node is known to have none of them; otherwise none."""
+def foreign_address(rules: RuleSet, source: str, later: RuleSet | None = None) -> Ranges:
+    """Return the addresses of a new source if the node is known to have none of them; otherwise none.
+
+    An egress address that these rules or the ``later`` ones announce is the node's.
+    """
     addresses = _addresses_of(source)
-    return addresses if own_addresses(rules) and not intersect(addresses, rules.local) else ()
+    if not own_addresses(rules) or intersect(addresses, rules.local):
+        return ()
+    tables = (side.tables.get(TABLE) for side in (rules, later or rules))
+    announced = {address for table in tables if isinstance(table, NftTable)
+                 for address in announced_in(part_of(table, EGRESS_MODULE))}
+    return () if any(addresses == _addresses_of(address) for address in announced) else addresses
 
 
 def as_masquerading(rules: RuleSet, source: str) -> str:

@@ -151,6 +151,9 @@ def test_an_egress_address_is_announced_and_opens_nothing(site, agents):
     node, address = site.nodes[1], EGRESS["address"]
     site.start("billing/api", 1, 30)
     write(agents[1], mappings=[MAPPING])
+    review = node.module(check=True, module=egress_nat, entries=[EGRESS], **agents[1].options)
+    assert not review["traffic"]["losses"], [change["text"] for change in review["traffic"]["changes"]]
+    assert "not an address of this node" not in str(review["warnings"])
     node.four_ways(lambda: node.ip("neigh", "show", "proxy"), module=egress_nat, entries=[EGRESS], **agents[1].options)
     with node.listen("0.0.0.0", PORT), site.link.router.new_socket(socket.AF_INET, socket.SOCK_STREAM) as client:
         client.settimeout(0.3)
