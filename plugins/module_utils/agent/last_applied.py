@@ -33,6 +33,8 @@ _SINGLE_RUN: Params = {"remember": False, "guard": None, "expect_plan": None, "d
                        "run_addresses": None}
 #: These modules need ``allow_empty`` only for the run that removes their rules, so it is not stored either.
 _ALLOW_EMPTY_ONCE = ("floating_ip", "service_loop_block")
+#: The options with objects that change in a cluster without anybody's edit of the variables.
+_OF_CLUSTER = ("cluster", "services", "endpoint_slices", "hosts", "objects", "bgp_configuration", "named_pods")
 _GZIP_MAGIC = b"\x1f\x8b"
 
 
@@ -67,6 +69,13 @@ class Configuration(NamedTuple):
         """Return these options with the cluster file of another configuration."""
         params = {**(self.params or {}), "cluster": (other.params or {})["cluster"]}
         return self._replace(params=params, cluster_sha256=other.cluster_sha256, generation=other.generation)
+
+    def has_same_options(self, other: Configuration) -> bool:
+        """Return whether two configurations differ at most in the objects of the cluster."""
+        if self.params is None or other.params is None:
+            return False
+        return all(self.params.get(name) == other.params.get(name)
+                   for name in {*self.params, *other.params}.difference(_OF_CLUSTER))
 
     @property
     def is_beside_felix(self) -> bool:

@@ -16,21 +16,23 @@ from typing import TYPE_CHECKING
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE
-from ..pods.records import read_pod_record
-from ..reconcile.announced_addresses import noted_addresses
+from ..pods.records import read_pod_record, write_bindings, write_pod_record
+from ..reconcile.announced_addresses import ANNOUNCED, note_addresses, noted_addresses
 from ..reconcile.owner import is_followed_node
 from ..runtime_files import FOLLOW_PODS, UNSTORED, is_running, read_runtime_file, write_runtime_file
 from ..state_dir import FOLLOW, StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
 from .commit_confirm.guard import configurations_in_force
-from .last_applied import Configuration
+from .last_applied import Configuration, refer_to_copy, store_cluster_file
 from .lock import locked
 from .own_entries import has_pod_names
 
 if TYPE_CHECKING:
     from ..node_state.state import NodeState
     from ..pods.local import LocalPod
+    from ..reconcile.context import RunContext
+    from ..reconcile.states import RunOptions
 
 POD_MODULES = (FLOATING_IP_MODULE, EGRESS_MODULE)
 #: Seconds that a run gives the follower for a pod that has just come or gone, and for the end of an update.
@@ -57,6 +59,42 @@ def write_unstored(state_dir: StateDir, configuration: Configuration) -> None:
 def names_pods(configuration: Configuration | None) -> bool:
     """Return whether the entries of a configuration name pods."""
     return configuration is not None and has_pod_names(configuration.params or {})
+
+
+def keep_until_reboot(state_dir: StateDir, old: Configuration, configuration: Configuration, options: RunOptions,
+                      before_write: Callable[[], None]) -> bool:
+    """Leave entries that name pods to the follower, except in check mode. Return True if they are new to it.
+
+    It is for a task without ``remember`` on a node without a last-applied configuration. ``old``: the one in force.
+    """
+    if not (names_pods(old) or names_pods(configuration)):
+        return False
+    new = configuration if names_pods(configuration) else Configuration(configuration.module, None)
+    if options.state == "absent" and options.families:
+        new = old.without_families(options.families)
+    is_new = not old.has_same_options(new)
+    if options.check_mode:
+        return is_new
+    if is_new:
+        before_write()
+    new, cluster_file = refer_to_copy(state_dir, new)
+    store_cluster_file(state_dir, new, cluster_file)
+    write_unstored(state_dir, new)
+    return is_new
+
+
+def record_pods(state_dir: StateDir, configuration: Configuration, context: RunContext) -> None:
+    """Bring the runtime files about pods and announcements up to date, after a run that has applied a configuration."""
+    module, options = configuration.module, context.options
+    if options.remember:
+        write_unstored(state_dir, Configuration(module, None))
+    # A run without changes has not written the note.
+    note_addresses(module, (configuration.markers or {}).get(ANNOUNCED, ()), context.families())
+    if options.state == "absent":
+        write_pod_record(module, {})
+        # A rollback needs the bindings of earlier entries.
+        if options.guard is None and not any(map(read_pod_record, POD_MODULES)):
+            write_bindings({})
 
 
 def pod_configurations(state_dir: StateDir) -> list[Configuration]:

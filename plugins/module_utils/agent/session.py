@@ -17,8 +17,6 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import describe
 from ..netfilter.nftables.own_table import PREFIXES
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
-from ..pods.records import read_pod_record, write_bindings, write_pod_record
-from ..reconcile.announced_addresses import ANNOUNCED, note_addresses
 from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
@@ -56,18 +54,16 @@ from .option_changes import configured_changes, given_changes, option_changes, w
 from .pod_entries import (
     POD_MODULES,
     between_pod_updates,
+    keep_until_reboot,
     names_pods,
     read_rules_with_pods,
     read_unstored,
+    record_pods,
     unfollowed_warnings,
-    write_unstored,
 )
 from .result_cache import ResultCache, is_cacheable
 from .taken_over import has_other_objects, options_before
 from .unread_objects import differs_only_in_unread_objects
-
-#: The options with objects that change in a cluster without anybody's edit of the variables.
-_OF_CLUSTER = ("cluster", "services", "endpoint_slices", "hosts", "objects", "bgp_configuration", "named_pods")
 
 
 def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:
@@ -358,7 +354,12 @@ class _Session:
             self._configuration = self._configuration._replace(generation=self._stored.generation + 1)
         if self._detection.changes_entries and not options.check_mode:
             self._before_write(writes.OPTIONS)
-        self._remembered = self._store() if options.remember else self._keep_until_reboot()
+        if options.remember:
+            self._remembered = self._store()
+        else:
+            self._remembered = self._stored.params is None and keep_until_reboot(
+                self._state_dir, self._in_force, self._configuration, options,
+                partial(self._before_write, writes.RULES))
         if not options.check_mode:
             self._record()
             if self._places and result.plans:
@@ -383,44 +384,13 @@ class _Session:
         # Only the stored file is certain to stay in the cache.
         task = with_stored_cluster(self._task, stored, self._state_dir) if self._keeps_cluster else self._task
         if stored.module in POD_MODULES:
-            self._record_pods()
+            record_pods(self._state_dir, self._configuration, self._context)
         record_run(stored.module, detection)
         record_input(stored.module, task, detection.params)
         if self._followed_objects is None:
             record_stamp(task)
         if detection.record:
             record_entries(stored.module, detection.record(), stored.params is not None)
-
-    def _record_pods(self) -> None:
-        """Bring the runtime files about pods and announcements up to date."""
-        module, options = self._module.name, self._options
-        if options.remember:
-            write_unstored(self._state_dir, Configuration(module, None))
-        # A run without changes has not written the note.
-        note_addresses(module, (self._configuration.markers or {}).get(ANNOUNCED, ()), self._context.families())
-        if options.state == "absent":
-            write_pod_record(module, {})
-            # A rollback needs the bindings of earlier entries.
-            if not (self._is_guarded or any(map(read_pod_record, POD_MODULES))):
-                write_bindings({})
-
-    def _keep_until_reboot(self) -> bool:
-        """Leave entries that name pods to the follower, except in check mode. Return True if they are new to it."""
-        module, options, old = self._module.name, self._options, self._in_force
-        if self._stored.params is not None or not (names_pods(old) or names_pods(self._configuration)):
-            return False
-        new = self._configuration if names_pods(self._configuration) else Configuration(module, None)
-        if options.state == "absent" and options.families:
-            new = old.without_families(options.families)
-        is_new = not _has_same_options(old, new)
-        if options.check_mode:
-            return is_new
-        if is_new:
-            self._before_write(writes.RULES)
-        new, cluster_file = last_applied.refer_to_copy(self._state_dir, new)
-        last_applied.store_cluster_file(self._state_dir, new, cluster_file)
-        write_unstored(self._state_dir, new)
-        return is_new
 
     def _store(self) -> bool:
         """Store the last-applied configuration, except in check mode. Return True if it differs from the stored one."""
@@ -436,17 +406,9 @@ class _Session:
         if not options.check_mode:
             # The follower can write the rules for other entries before the run is rolled back.
             kind = writes.RULES if names_pods(self._in_force) or names_pods(configuration) else writes.OPTIONS
-            self._before_write(writes.OBJECTS if _has_same_options(self._stored, configuration) else kind)
+            self._before_write(writes.OBJECTS if self._stored.has_same_options(configuration) else kind)
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
-
-
-def _has_same_options(old: Configuration, new: Configuration) -> bool:
-    """Return whether two configurations differ at most in the objects of the cluster."""
-    if old.params is None or new.params is None:
-        return False
-    return all(old.params.get(name) == new.params.get(name)
-               for name in {*old.params, *new.params}.difference(_OF_CLUSTER))
 
 
 def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],
