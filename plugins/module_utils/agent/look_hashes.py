@@ -25,8 +25,11 @@ _Module = ModuleDefinition[ModuleOptions]
 
 
 def with_hashes(result: RunResult, module: _Module, detection: Detection[ModuleOptions], context: RunContext,
-                in_force: Configuration) -> RunResult:
-    """Return a result with ``desired_sha256`` and ``sha256_beside_pods``. ``in_force``: the last configuration."""
+                in_force: Configuration, is_followed: bool) -> RunResult:
+    """Return a result with ``desired_sha256`` and ``sha256_beside_pods``.
+
+    ``in_force``: the last configuration. ``is_followed``: whether the run has the objects of the follower.
+    """
     params, objects = detection.params, detection.objects
     if module.has_services or not params.INPUTS or params.state != "present":
         return result
@@ -40,7 +43,7 @@ def with_hashes(result: RunResult, module: _Module, detection: Detection[ModuleO
     if not names_pods(in_force):
         present: object = _changes(module, others, objects, context)
     else:
-        present = _entries_unless_drift(module, in_force, objects if result.is_followed else None, context)
+        present = _entries_unless_drift(module, in_force, objects if is_followed else None, context)
     return result._replace(desired_sha256=desired,
                            sha256_beside_pods="" if present is None else _digest([present, desired]))
 

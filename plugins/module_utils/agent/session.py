@@ -184,8 +184,8 @@ class _Session:
             # The look of a pinned run has found no change. Its result is compared with the plan.
             result = self._with_review(result)
         if not self._context.may_write:
-            result = with_hashes(result._replace(is_followed=self._followed_objects is not None), self._module,
-                                 self._followed_detection(), self._context, self._in_force)
+            result = with_hashes(result, self._module, self._followed_detection(), self._context, self._in_force,
+                                 is_followed=self._followed_objects is not None)
         return result._replace(remembered=self._remembered) if options.remember or self._remembered else result
 
     def _of_check(self, result: RunResult) -> RunResult:

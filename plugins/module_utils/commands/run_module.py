@@ -37,7 +37,7 @@ from ..reconcile.drift import findings_of
 from ..reconcile.node_harm import BLOCKED_CLIENTS, HARMS
 from ..reconcile.reconcile import with_traffic
 from ..reconcile.result import OWN_SHA256, RunResult
-from ..reconcile.run import run_plan
+from ..reconcile.run import is_in_own_table, run_plan
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import with_surroundings
 from ..state_dir import StateDir
@@ -209,7 +209,7 @@ def _refuse_harm(options: ModuleOptions, is_own_task: bool, plan: RunPlan, conte
         from .default_refusal import refuse_harm
 
         refuse_harm(plan, context)
-    own_plans = [plan] if getattr(plan, "announcements", None) else context.companion_plans
+    own_plans = list(filter(is_in_own_table, [plan, *context.companion_plans]))
     if is_own_task and any(own_plans) and (options.refuse is None or options.refuse):
         from .answered_addresses import refuse_answered
 

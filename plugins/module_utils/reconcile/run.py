@@ -89,7 +89,7 @@ def _rendered(dataplane: Dataplane, context: RunContext, families: Sequence[str]
     return _joined(dataplane.render(families), context.companion.render(families) if context.companion else {})
 
 
-def is_in_own_table(plan: DataplanePlan) -> bool:
+def is_in_own_table(plan: RunPlan) -> bool:
     """Return whether a plan is that of a part of the collection's own table."""
     return getattr(plan, "table_name", "") == OWN_TABLE
 

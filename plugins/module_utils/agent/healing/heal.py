@@ -69,6 +69,7 @@ def _follow_pods(state_dir: StateDir, log: Log) -> bool:
     try:
         with locked(state_dir, None, wait=0):
             pods = PodReader().read()
+            # The first read spares most nodes the lock. A run can have replaced the configurations since.
             outdated = [configuration for configuration in pod_configurations(state_dir)
                         if is_outdated(configuration.module, pods)]
             if not outdated:
