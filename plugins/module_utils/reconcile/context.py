@@ -111,6 +111,8 @@ class RunContext:
         self.task: Task | None = None
         #: A module's ``detect`` describes here a name in the task that matches nothing, and that costs a working rule.
         self.misspelled_name = ""
+        #: True in a role, whose verdict knows what the run does on all hosts.
+        self.has_verdict = False
         #: If a role asks for it, ``detect`` puts here what the node tells new nodes about kube-proxy's options.
         self.offer: dict[str, Any] = {}
         self._rules: list[CurrentRules] | None = None

@@ -150,7 +150,7 @@ class LeavingRules:
     def __init__(self, options: FloatingIPOptions, objects: Sequence[Any], context: RunContext,
                  earlier: EarlierRuns) -> None:
         self._options, self._node, self._last_names = options, context.node, _last_names(earlier)
-        self._pods = PodLookup(FLOATING_IP_MODULE, context)
+        self._pods, self._has_verdict = PodLookup(FLOATING_IP_MODULE, context), context.has_verdict
         named = locate(options, objects, self._pods, [])
         current = mappings_in(rules_in(options, context, Sign(FIP_DNAT))) if named else {}
         #: Each with the address that it leads to now.
@@ -181,11 +181,14 @@ class LeavingRules:
         """Describe a mapping whose pod is unknown, while its rule leads to a pod that runs; empty if there is none.
 
         A name that the last run had is not misspelled: that pod is gone, and another one has its address.
+        Without an export, the pod can be on another node. A role sees that, and otherwise refuses the loss.
         """
         if not self._options.enabled or self._options.removes_entries:
             return ""
         for ((external, pod, place, *_rest), internal, is_exported), old in self._leaving:
             if internal or is_exported or self._last_names.get(external.text) == pod:
+                continue
+            if self._has_verdict and old not in self._exported:
                 continue
             if self._pods.shows_names and (name := self._pods.directory.name_at(old)):
                 return (f"{place}: endpoint: {pod!r} is no pod of this node, and the floating IP {external.text} leads "

@@ -178,12 +178,15 @@ def test_the_role_refuses_one_announced_egress_address_for_two_nodes(site, tmp_p
 
 @pytest.mark.slow
 @pytest.mark.play
-def test_the_new_node_of_an_address_confirms_first(site, tmp_path):
+def test_without_an_export_the_role_tells_a_pod_of_another_node_from_a_misspelled_one(site, tmp_path):
     site.start("mail/green", 2, 25)
     fleet = site.fleet(tmp_path)
     fleet.run("site.yml").ok()
+    misspelled = fleet.run("site.yml", calico_nat_floating_ip_mappings=[{**MAPPING, "endpoint": "mail/grene"}])
+    misspelled.failed(f"Losses are refused: floating IP {FLOATING_IP}", "mail/grene")
+    assert site.reached() == MAIL
     moved = fleet.run("site.yml", calico_nat_floating_ip_mappings=[{**MAPPING, "endpoint": "mail/green"}],
                       nodenet_accept=["*"]).ok()
     first, last = moved.stdout.split("Confirm a node whose floating IP has moved")[:2]
     assert "ok: [node2]" in first.rpartition("Confirm the change")[2] and "ok: [node1]" in last.partition("TASK")[0]
-    assert site.reached() == "mail/green"
+    assert (site.reached(), site.holders()) == ("mail/green", [2])
