@@ -77,6 +77,14 @@ def test_a_moving_floating_ip_must_work_on_its_new_node(outside, at_new_node, te
     assert (text or "1 broken by this run") in " ".join(summarise_trials(senders))
 
 
+@pytest.mark.parametrize("floating_ips", [[MOVING.address], ["203.0.113.99"], None])
+def test_a_floating_ip_that_its_old_node_has_given_up_alone_may_need_its_route(floating_ips):
+    failing = sender(FAILS, MOVING._replace(is_moving=False), FAILS)._replace(floating_ips=floating_ips)
+    text = " ".join(summarise_trials([failing]))
+    assert "1 failing before and after" in text
+    assert ("that the route leads to its node" in text) == (floating_ips == [MOVING.address])
+
+
 def test_a_moving_floating_ip_need_not_be_repeated_by_other_clients():
     """Without its route, such a trial takes seconds. A controller that is suspended meanwhile runs out of time."""
     assert not why_not_confirmed([sender(Tally(gap="the time was up"), MOVING)])

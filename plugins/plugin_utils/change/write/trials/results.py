@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -157,8 +157,11 @@ class _EntrySummary:
     is_unmet: bool = False
     #: Whether connections have worked whose source was compared with ``seen_as``.
     has_seen_source: bool = False
+    #: Whether a failure is at a floating IP. A node that has seen its pod end gives that up before any run, so the run
+    #: that writes it on the next node sees no move.
+    fails_at_floating_ip: bool = False
 
-    def add(self, sender: SenderTrials, trial: ExpectedTrial) -> None:
+    def add(self, sender: SenderTrials, trial: ExpectedTrial, floating_ips: Collection[str]) -> None:
         """Count a trial. A witness may not have its rules yet, so only what has worked there counts."""
         after = trial.after or Tally(gap=trial.before.gap or "the run has stopped")
         if sender.kind == SenderKind.WITNESS and not (trial.has_worked and (trial.after or sender.error)):
@@ -174,6 +177,7 @@ class _EntrySummary:
             self.states.add(TriedState.FAILS)
             earlier = f"is unknown before it: {trial.before.gap}" if trial.before.gap else "failed before it, too"
             self.failures.append(f"{title} {failure_text(after)} after the write, and {earlier}")
+            self.fails_at_floating_ip |= trial.target.address in floating_ips
         elif after.other_source:
             self._add_other_source(sender, trial, after)
         else:
@@ -213,7 +217,9 @@ class _EntrySummary:
     def warnings(self, text: str) -> Iterator[str]:
         """Yield what does not work."""
         if self.failures:
-            yield f"warning: {join_first(list(dict.fromkeys(self.failures)), 2, '; ')} ({text})"
+            advice = ". Check the pod of the floating IP, and that the route leads to its node"
+            yield (f"warning: {join_first(list(dict.fromkeys(self.failures)), 2, '; ')}"
+                   f"{advice if self.fails_at_floating_ip else ''} ({text})")
         if self.unrouted:
             yield self._about_route(text)
         if self.state == TriedState.UNMET:
@@ -306,6 +312,7 @@ def _tally_data(tally: Tally | None) -> dict[str, Any] | None:
 
 def _by_entry(senders: Sequence[SenderTrials]) -> dict[str, _EntrySummary]:
     summaries: dict[str, _EntrySummary] = defaultdict(_EntrySummary)
+    floating_ips = {address for sender in senders for address in sender.floating_ips or ()}
     for sender in senders:
         for text in sender.order.unmet:
             summaries[text].is_unmet = True
@@ -313,7 +320,7 @@ def _by_entry(senders: Sequence[SenderTrials]) -> dict[str, _EntrySummary]:
             for gap in entry.gaps if sender.phases else [sender.error or "its task has not run"]:
                 summaries[entry.expectation.text].gaps[gap].add(sender.name)
         for trial in sender.order.trials:
-            summaries[trial.entry].add(sender, trial)
+            summaries[trial.entry].add(sender, trial, floating_ips)
     return summaries
 
 
