@@ -149,6 +149,53 @@ def test_more_services_of_one_kind_need_no_more_traces(mode, family):
     assert steps(60) == steps(35)
 
 
+#: Rules of another program about one port, or about some.
+ABOUT_PORTS = ["", "tcp dport {port} drop", "th dport 20-{port} drop", "tcp dport {{ 25, {port} }} reject",
+               "tcp dport ssh drop", "ct original proto-dst {port} drop", "udp dport != {port} drop"]
+
+
+def with_floating_ips(lists, foreign=""):
+    """Return rules with a floating IP for each list. None stands for all ports."""
+    rules = []
+    for number, ports in enumerate(lists, 1):
+        address, target = f"ip daddr 198.18.0.{4 * number}", f"dnat to 10.244.1.{4 * number}"
+        rules += [f"{address} {target}"] if ports is None else [
+            *(f"{address} {listed} {target}" for listed in ports), f"{address} drop"]
+    chains = {"fip-dnat": NftChain((), rules),
+              "in": NftChain(["type nat hook prerouting priority -101; policy accept;"], ["jump fip-dnat"])}
+    other = NftChain(["type filter hook forward priority 0; policy accept;"], [foreign] if foreign else [])
+    return RuleSet(IPV4, {"ip nodenet": NftTable({}, chains), "inet other": NftTable({}, {"forward": other})},
+                   Addresses.of(IPV4, {"eth0": [NODE[IPV4]]}))
+
+
+@pytest.mark.seeded
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize("seed", range(sample_size(3 * len(ABOUT_PORTS), 500)))
+def test_floating_ips_with_other_ports_have_the_result_of_the_full_comparison(seed, monkeypatch):
+    random = Random(seed)
+    ports = [random.choice([random.randrange(18, 30), random.randrange(1000, 1050)]) for _number in range(10)]
+    forms = ["tcp dport {0}", "tcp dport {{ {0}, {1} }}", "udp dport {0}-{1}", "tcp dport {0}-{2}"]
+    old, new = ([[form.format(port, port + 2, port + 100)] for port in ports] for form in random.sample(forms, 2))
+    foreign = ABOUT_PORTS[seed % len(ABOUT_PORTS)].format(port=ports[3])
+    states = [with_floating_ips(random.choice([[], old, [None] * len(ports)]), foreign),
+              with_floating_ips(old, foreign), with_floating_ips(new, foreign)]
+    monkeypatch.setattr(difference, "FEWEST_DESTINATIONS", 0)
+    quick = rows_with_steps("nftables", states)
+    monkeypatch.setattr(difference, "FEWEST_DESTINATIONS", sys.maxsize)
+    assert quick == rows_with_steps("nftables", states)
+
+
+@pytest.mark.parametrize("form", ["tcp dport {0}", "udp dport {0}-{1}"])
+def test_more_floating_ips_with_other_ports_need_no_more_traces(form):
+    def steps(count):
+        lists = [[form.format(2000 + 10 * number, 2003 + 10 * number)] for number in range(count)]
+        summaries = Summaries(Budget(MOST_STEPS))
+        assert difference.compare_traffic(with_floating_ips([]), with_floating_ips(lists), summaries=summaries).changes
+        return summaries.budget.used
+
+    assert steps(60) == steps(35)
+
+
 def test_the_last_step_owns_an_effect_that_was_undone_in_between():
     states = [rules_of("iptables", IPV4, objects_of(IPV4, 1), cidrs) for cidrs in (NARROW, WIDE, NARROW, WIDE)]
     assert [steps for _row, _changes, steps in rows_with_steps("iptables", states)] == [[2]]

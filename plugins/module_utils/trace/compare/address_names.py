@@ -75,10 +75,13 @@ class NameIndex:
         self.all = list(names)
         self.addresses = union(name.addresses for name in self.all)
         self._index = RangesIndex(name.addresses for name in self.all)
+        self._touching: dict[Ranges, Sequence[AddressName]] = {}
 
-    def touching(self, addresses: Ranges) -> list[AddressName]:
+    def touching(self, addresses: Ranges) -> Sequence[AddressName]:
         """Return the names that have some of the addresses, in their order."""
-        return [self.all[position] for position in self._index.overlapping(addresses)]
+        if addresses not in self._touching:
+            self._touching[addresses] = [self.all[position] for position in self._index.overlapping(addresses)]
+        return self._touching[addresses]
 
 
 def containing(addresses: Ranges, names: Sequence[AddressName]) -> AddressName | None:

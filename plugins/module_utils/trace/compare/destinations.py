@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -59,6 +59,8 @@ class Destinations:
         self.floating_ips = union(name.addresses for name in self._names if name.is_floating_ip)
         #: The hosts in new blocked ranges that only tracked connections show, after :meth:`read_tracked_hosts`.
         self.tracked_hosts: Ranges = ()
+        #: Each kind of clients has a change of its own, with the same destination.
+        self._places: dict[object, Place] = {}
 
     @cached_property
     def without_hosts(self) -> Ranges:
@@ -105,7 +107,7 @@ class Destinations:
         return union([rules.addresses.virtual, service_addresses(rules.before), service_addresses(rules.after)])
 
     @cached_property
-    def _open_ports(self) -> list[dict[Ranges, OpenPorts]]:
+    def _open_ports(self) -> list[Mapping[Ranges, OpenPorts]]:
         return [open_ports_in(side) for side in (self._rules.before, self._rules.after)]
 
     def _has_ports(self, addresses: Ranges) -> bool:
@@ -178,15 +180,17 @@ class Destinations:
 
     def place(self, change: TrafficChange, service: str) -> Place:
         """Return the destination of changed connections. A range names only connections that no Service gets."""
-        place = self._place(change, service, FOR_KEYS)
-        if only(change.who.packets.destination) is not None:
-            return place
-        readable = self._place(change, service, self.wording)
-        return place if readable == place else place._replace(readable=readable)
-
-    def _place(self, change: TrafficChange, service: str, wording: Wording) -> Place:
         packets = change.who.packets
         is_served = bool(service) or all(outcome.address for outcome in (*change.before, *change.after))
+        key = (Packets(destination=packets.destination, protocol=packets.protocol,
+                       destination_port=packets.destination_port), is_served, _blocks_or_unblocks(change))
+        if key not in self._places:
+            place = self._place(*key, FOR_KEYS)
+            readable = self._place(*key, self.wording) if only(packets.destination) is None else place
+            self._places[key] = place if readable == place else place._replace(readable=readable)
+        return self._places[key]
+
+    def _place(self, packets: Packets, is_served: bool, blocks_or_unblocks: bool, wording: Wording) -> Place:
         is_of_range = self.are_service_addresses(packets.destination) and not is_served
         names = (self._all_names if is_of_range else self.other_names).touching(packets.destination)
         name = containing(packets.destination, names)
@@ -198,7 +202,7 @@ class Destinations:
             # Usually, nothing is different on localhost.
             on_node = Place(text.replace(LOCALHOST, THIS_NODE, 1)) if text.startswith(LOCALHOST) else None
             return Place(text, wider=on_node)
-        if name.is_service_range and _blocks_or_unblocks(change):
+        if name.is_service_range and blocks_or_unblocks:
             wider = None if text == name.text else self._of_range(name, name.text, True)
             return self._of_range(name, text, bool(whole))._replace(wider=wider)
         is_of_other_protocols = self._has_ports(packets.destination) and packets.protocol != ANY and (

@@ -21,14 +21,13 @@ from ..model.ranges import ANY, Ranges, complement, intersect, intervals, single
 from ..model.values import address_number, network_ranges
 from .affected import AffectedDestinations, Destination
 from .classes import Outcome, PacketClass, Shares, changed_classes
-from .shapes import FEWEST_DESTINATIONS, Shapes
+from .shapes import FEWEST_DESTINATIONS, MOST_SERVICE_PORTS, Shape, Shapes
 
 #: The budget grows with each address that compared packets arrive at, because work in proportion to the number of
 #: endpoints is expected.
 _STEPS_PER_RECEIVER = 3_000
 #: Each assumption doubles the classes of packets.
 _MOST_ASSUMPTIONS = 8
-_MOST_SERVICE_PORTS = 32
 #: Connections that no rule translates are told apart by Service if they go to no more ports than this.
 _MOST_STOPPED_PORTS = 256
 LINK_LOCAL = network_ranges("fe80::/10")
@@ -69,13 +68,13 @@ class TrafficDifference(NamedTuple):
 
 
 class SimilarDestinations:
-    """Compares one destination of each shape, and gives the others its changes with their own addresses."""
+    """Compares one destination of each shape, and gives the others its changes with their addresses and ports."""
 
     def __init__(self, states: Sequence[RuleSet], budget: Budget) -> None:
         self._shapes, self._budget, self._count = Shapes(states), budget, 0
         self._address_text = states[0].address_text
-        #: The borders of the destination that was compared, its changes, and what it has added to the budget.
-        self._known: dict[Hashable, tuple[Sequence[int], list[TrafficChange], int]] = {}
+        #: The shape of the destination that was compared, its changes, and what it has added to the budget.
+        self._known: dict[Hashable, tuple[Shape, list[TrafficChange], int]] = {}
 
     def changes(self, packets: Packets, rule: str, compare: Callable[[], list[TrafficChange]],
                 from_node: bool | None = None) -> list[TrafficChange]:
@@ -85,14 +84,16 @@ class SimilarDestinations:
         if shape is None:
             return compare()
         if known := self._known.get((shape.key, from_node)):
-            borders, changes, steps = known
+            compared, changes, steps = known
             self._budget.steps += steps
-            new_borders = dict(zip(borders, shape.borders))
-            return [_moved(change, new_borders, rule, self._address_text) for change in changes]
+            new_borders = dict(zip(compared.borders, shape.borders))
+            new_ports = dict(zip(compared.port_borders, shape.port_borders))
+            return _moved(changes, new_borders, new_ports, rule, self._address_text)
         steps = self._budget.steps
         changes = compare()
-        if all(self._shapes.is_neutral(text, shape) for change in changes for text in _texts_in(change)):
-            self._known[shape.key, from_node] = shape.borders, changes, self._budget.steps - steps
+        is_neutral = all(self._shapes.is_neutral(text, shape) for change in changes for text in _texts_in(change))
+        if is_neutral and all(self._shapes.has_ports(change.who.packets.destination_port, shape) for change in changes):
+            self._known[shape.key, from_node] = shape, changes, self._budget.steps - steps
         return changes
 
 
@@ -110,25 +111,35 @@ def _address_of(new_source: str) -> Ranges:
         return ()
 
 
-def _moved(change: TrafficChange, new_borders: Mapping[int, int], rule: str,
-           address_text: Callable[[int], str]) -> TrafficChange:
-    """Return the same change with other addresses."""
+def _moved(changes: Sequence[TrafficChange], new_borders: Mapping[int, int], new_ports: Mapping[int, int], rule: str,
+           address_text: Callable[[int], str]) -> list[TrafficChange]:
+    """Return the same changes with other addresses and ports."""
     def moved(addresses: Ranges) -> Ranges:
         return tuple(new_borders.get(border, border) for border in addresses)
 
+    def moved_ports(ports: Ranges) -> Ranges:
+        return tuple(new_ports.get(border, border) for border in ports)
+
     def moved_source(text: str) -> str:
-        address = _address_of(text)
+        address = _address_of(text) if text else ()
         return text if moved(address) == address else address_text(moved(address)[0])
 
     def moved_outcome(outcome: Outcome) -> Outcome:
-        return outcome._replace(address=moved(outcome.address), new_source=moved_source(outcome.new_source),
+        return outcome._replace(address=moved(outcome.address), port=moved_ports(outcome.port),
+                                new_source=moved_source(outcome.new_source),
                                 new_source_of_itself=moved_source(outcome.new_source_of_itself))
 
-    packets = change.who.packets
-    packets = packets._replace(source=moved(packets.source), destination=moved(packets.destination))
-    before, after = ({moved_outcome(outcome): share for outcome, share in shares.items()}
-                     for shares in (change.before, change.after))
-    return change._replace(rule=rule, who=change.who._replace(packets=packets), before=before, after=after)
+    def moved_change(change: TrafficChange) -> TrafficChange:
+        packets = change.who.packets
+        packets = packets._replace(source=moved(packets.source), destination=moved(packets.destination),
+                                   destination_port=moved_ports(packets.destination_port))
+        before, after = ({outcomes[outcome]: share for outcome, share in shares.items()}
+                         for shares in (change.before, change.after))
+        return change._replace(rule=rule, who=change.who._replace(packets=packets), before=before, after=after)
+
+    distinct = {outcome for change in changes for outcome in (*change.before, *change.after)}
+    outcomes = {outcome: moved_outcome(outcome) for outcome in distinct}
+    return list(map(moved_change, changes))
 
 
 def compare_traffic(before: RuleSet, after: RuleSet, limit: int = MOST_DESTINATIONS,
@@ -199,7 +210,7 @@ def by_port(change: TrafficChange) -> list[TrafficChange]:
     return [change._replace(who=part) for part in _by_service_port(change.who, _MOST_STOPPED_PORTS)]
 
 
-def _by_service_port(who: PacketClass, most: int = _MOST_SERVICE_PORTS) -> list[PacketClass]:
+def _by_service_port(who: PacketClass, most: int = MOST_SERVICE_PORTS) -> list[PacketClass]:
     """Divide a class by protocol and port, if it has few of them. Each may belong to another service port."""
     parts = [who]
     for position in (PROTOCOL, DESTINATION_PORT):

@@ -63,10 +63,11 @@ def result_of(outcome: Outcome) -> Effect:
 
 def effects(before: Shares, after: Shares, is_unused: bool = False) -> tuple[Effect, ...]:
     """Return the effects of a change, the most harmful first. ``is_unused``: no host has the destination."""
+    growth = [(result_of(outcome), sign * share) for sign, shares in ((-1, before), (1, after))
+              for outcome, share in shares.items()]
 
     def grows(*results: Effect) -> bool:
-        old, new = (_share(shares, lambda outcome: result_of(outcome) in results) for shares in (before, after))
-        return new > old + TOLERANCE
+        return sum(share for result, share in growth if result in results) > TOLERANCE
 
     changes = set(filter(grows, (*STOPS, Effect.UNKNOWN, Effect.DELIVERED)))
     if not _loses(before, after) and changes & STOPS:

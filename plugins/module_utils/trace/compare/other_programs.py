@@ -23,7 +23,7 @@ from ..model.limits import MOST_STEPS, Budget
 from ..model.packets import DESTINATION, Packets
 from ..model.ranges import Ranges, interface_names, intersect, subtract, union
 from .classes import PacketClass, Shares, changed_classes
-from .difference import TrafficChange
+from .difference import SimilarDestinations, TrafficChange
 from .effects import STOPS, Effect, effects
 from .traffic import RulesChange
 
@@ -85,6 +85,16 @@ class OtherPrograms:
                     for side in (self.rules.before, self.rules.after))
         return changed_classes(summaries.diagrams, packets, old, new)
 
+    @cached_property
+    def _similar(self) -> SimilarDestinations:
+        return SimilarDestinations([self.rules.before, self.rules.after], self._summaries.budget)
+
+    def _changes(self, change: TrafficChange, packets: Packets) -> list[TrafficChange]:
+        """Return what happens to some connections of a change beside the other programs."""
+        return self._similar.changes(packets, change.rule, lambda: [
+            change._replace(who=who, before=before, after=after)
+            for who, before, after in self._classes(change, packets)], change.from_node)
+
     def _with_stops(self, change: TrafficChange) -> list[TrafficChange]:
         """Add the connections that are stopped on the way to their new endpoints."""
         if not STOPS.isdisjoint(effects(change.before, change.after)):
@@ -109,7 +119,7 @@ class OtherPrograms:
         packets = packets._replace(destination=subtract(packets.destination, self.rules.before.local))
         if not packets.destination:
             return [change]
-        links = [link for link in self._exits if any(self._classes(change, packets._replace(out_interface=link)))]
+        links = [link for link in self._exits if self._changes(change, packets._replace(out_interface=link))]
         if links == self._exits:
             return [change]
         reached = intersect(packets.destination, self.compared.surroundings.behind(union(links)))

@@ -9,6 +9,7 @@ addresses in it, if they have the same *shape*:
 - The own rules of the destinations and of their endpoints are equal, except for single addresses, comments and the
   names of kube-proxy's chains.
 - These addresses have the same order, among each other and among the borders of all ranges in other rules and in sets.
+- The same holds for the ports that own rules of nftables translate, as those of a floating IP with ``ports`` do.
 
 A destination for which that is not certain has no shape, and is traced. Routes and listeners are not part of a shape,
 because each change is judged with them afterwards.
@@ -19,7 +20,7 @@ from __future__ import annotations
 import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 from ...netfilter.errors import NetfilterError
@@ -28,11 +29,15 @@ from ...netfilter.nftables.model import NftTable
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Packets
 from ..model.ranges import ANY, Ranges, complement, contains, only
-from ..model.values import LOOPBACK, address_range
+from ..model.values import CLIENT_PORTS, LOOPBACK, address_range, ports_of
 from .own_rules import DividedTable
 
 #: For fewer destinations, traces cost less than to divide the tables.
 FEWEST_DESTINATIONS = 20
+#: A comparison lists up to so many translated ports one by one.
+MOST_SERVICE_PORTS = 32
+#: The ports at which a trace makes a difference without any rule.
+_PORT_BORDERS = (*ANY, 1, 1024, 65536, *CLIENT_PORTS)
 _COMMENT = r'comment (?:"[^"\\\n]*"|\w[\w/:.-]*)'
 _NAME = (r"KUBE-(?:SVC|SVL|SEP|EXT|XLB|FW)-\w+"
          r"|(?:service|local|endpoint|external|firewall|affinity)-[A-Z0-9]{8}-[^\s,]+")
@@ -41,6 +46,10 @@ _ADDRESS = {IPV4: r"\d+\.\d+\.\d+\.\d+(?:/[\d.]+)?", IPV6: r"[\da-fA-F]*:[\da-fA
 _WORDS = {family: re.compile(rf"(?<!\w)({_COMMENT}|{_NAME}|{address})") for family, address in _ADDRESS.items()}
 _kind_of_name = re.compile(r"comment |KUBE-\w+-|[a-z]+-").match
 _named_sets = re.compile(r'@([^\s,"]+)').findall
+_TRANSLATED_PORTS = re.compile(r"(?<= dport )[\d{}, -]+(?= dnat to )")
+_PORT_RANGE = re.compile(r"(\d+)(?:-(\d+))?")
+#: Each number or name that can be a port.
+_port_words = re.compile(r"(?<![\w.])(?:\d{1,5}|0x[\da-f]{1,4}|[a-z][a-z\d-]*)(?![\w.])").findall
 
 
 class Shape(NamedTuple):
@@ -50,6 +59,8 @@ class Shape(NamedTuple):
     key: Hashable
     #: The sorted borders of its addresses. Those of two equal keys correspond to each other.
     borders: Sequence[int]
+    #: The same for its ports; none if they are a part of the key.
+    port_borders: Sequence[int] = ()
 
 
 class _Shared(NamedTuple):
@@ -57,6 +68,8 @@ class _Shared(NamedTuple):
 
     tables: Sequence[DividedTable]
     borders: Sequence[int]
+    #: The rules and the members of their sets.
+    text: str
     #: The names that shared rules use.
     names: frozenset[str]
     #: The sets whose elements are not in the expanded rules.
@@ -68,28 +81,28 @@ class Shapes:
 
     def __init__(self, states: Sequence[RuleSet]) -> None:
         self._states, self._words = states, _WORDS[states[0].family]
+        self._own: dict[int, Shape | None] = {}
 
     def of(self, packets: Packets) -> Shape | None:
         """Return the shape of packets to a single address of another host; None if they have none."""
         address = only(packets.destination)
         if address is None or self._is_received(address) or self._shared is None:
             return None
-        text = self._own_text(address, self._shared)
-        if text is None:
+        if address not in self._own:
+            self._own[address] = self._own_rules(address, self._shared)
+        own = self._own[address]
+        if own is None:
             return None
-        pieces = self._words.split(text)
-        numbers = {word: number for number, word in enumerate(dict.fromkeys(pieces[1::2]))}
-        try:
-            ranges = [packets.destination, packets.source, *map(_addresses_in, numbers)]
-        except ValueError:
-            return None
-        kinds = tuple(_kind(word, addresses, self._shared.names) for word, addresses in zip(numbers, ranges[2:]))
-        all_borders = [border for addresses in ranges for border in addresses]
-        borders = sorted(set(all_borders))
-        order = tuple((bisect_left(borders, border), bisect_left(self._shared.borders, border),
-                       bisect_right(self._shared.borders, border)) for border in all_borders)
-        rules = tuple(pieces[::2]), tuple(numbers[word] for word in pieces[1::2]), kinds
-        return Shape((packets._replace(source=(), destination=()), len(packets.source), rules, order), borders)
+        borders, order = _in_order([*packets.destination, *packets.source, *own.borders], self._shared.borders)
+        key = packets._replace(source=(), destination=()), len(packets.source), own.key, order
+        if not own.port_borders:
+            return Shape(key, borders)
+        port_borders, port_order = _in_order([*packets.destination_port, *own.port_borders], self._shared_ports)
+        return Shape((key[0]._replace(destination_port=()), *key[1:], port_order), borders, port_borders)
+
+    def has_ports(self, ports: Ranges, shape: Shape) -> bool:
+        """Return whether some ports in the result for a shape correspond to ports of the others with its key."""
+        return not shape.port_borders or {*ports} <= {*shape.port_borders, *self._shared_ports}
 
     def is_neutral(self, text: str, shape: Shape) -> bool:
         """Return whether a text in the result for a shape is also right for the others with its key."""
@@ -98,6 +111,23 @@ class Shapes:
 
     def _is_received(self, address: int) -> bool:
         return any(contains(rules.received, address) for rules in self._states)
+
+    def _own_rules(self, address: int, shared: _Shared) -> Shape | None:
+        """Return what the shapes of all packets to an address share. Its borders are in the order of the rules."""
+        text = self._own_text(address, shared)
+        if text is None:
+            return None
+        text, ports = _without_translated_ports(text)
+        pieces = self._words.split(text)
+        numbers = {word: number for number, word in enumerate(dict.fromkeys(pieces[1::2]))}
+        try:
+            ranges = list(map(_addresses_in, numbers))
+        except ValueError:
+            return None
+        kinds = tuple(_kind(word, addresses, shared.names) for word, addresses in zip(numbers, ranges))
+        return Shape((tuple(pieces[::2]), tuple(numbers[word] for word in pieces[1::2]), kinds),
+                     [border for addresses in ranges for border in addresses],
+                     [*ports, *_possible_ports(text)] if ports else ())
 
     def _own_text(self, address: int, shared: _Shared) -> str | None:
         """Return the own rules of an address and of its endpoints. None if their text does not tell all they do."""
@@ -116,6 +146,10 @@ class Shapes:
         text = "\n\n".join([str(list(map(texts.index, texts))), *dict.fromkeys(texts)])
         has_hidden_addresses = "--match-set" in text or not shared.dynamic_sets.isdisjoint(_named_sets(text))
         return None if has_hidden_addresses else text
+
+    @cached_property
+    def _shared_ports(self) -> list[int]:
+        return sorted({*_PORT_BORDERS, *_possible_ports(self._shared.text if self._shared else "")})
 
     @cached_property
     def _shared(self) -> _Shared | None:
@@ -139,10 +173,44 @@ class Shapes:
             dynamic_sets.update(elements)
             texts.update(*(_shared_texts(rules, table, elements) for table in divided))
             borders.update(rules.local, rules.broadcast, rules.received, LOOPBACK[rules.family])
-        words = set(self._words.findall("\n".join(texts)))
+        text = "\n".join(texts)
+        words = set(self._words.findall(text))
         borders.update(*map(_addresses_in, words))
         names = frozenset(word for word in words if not word.startswith("comment "))
-        return _Shared(tables, sorted(borders), names, frozenset(dynamic_sets))
+        return _Shared(tables, sorted(borders), text, names, frozenset(dynamic_sets))
+
+
+def _in_order(borders: Sequence[int], shared: Sequence[int]) -> tuple[list[int], Hashable]:
+    """Return the sorted borders, and the place of each given one among these and among the shared ones."""
+    own = sorted(set(borders))
+    return own, tuple((bisect_left(own, border), bisect_left(shared, border), bisect_right(shared, border))
+                      for border in borders)
+
+
+def _without_translated_ports(text: str) -> tuple[str, list[int]]:
+    """Return rules with a placeholder for each translated port or range, and the borders of these."""
+    borders: list[int] = []
+
+    def placeholder(ports: re.Match[str]) -> str:
+        first, end = int(ports[1]), int(ports[2] or ports[1]) + 1
+        own = range(first, end + 1) if end - first <= MOST_SERVICE_PORTS else (first, end)
+        borders.extend(own)
+        return f"<ports_{min(end - first, MOST_SERVICE_PORTS + 1)}>"
+
+    return _TRANSLATED_PORTS.sub(lambda listed: _PORT_RANGE.sub(placeholder, listed[0]), text), borders
+
+
+def _possible_ports(text: str) -> list[int]:
+    """Return the borders of all ports that some rules name, among those of their other numbers and words."""
+    return [border for word in dict.fromkeys(_port_words(text)) for border in _as_port(word)]
+
+
+@lru_cache(maxsize=1024)
+def _as_port(word: str) -> Ranges:
+    try:
+        return ports_of(word)
+    except ValueError:
+        return ()
 
 
 def _endpoints(tables: Sequence[DividedTable], own: Sequence[Sequence[tuple[str, Sequence[str]]]]) -> set[int | None]:

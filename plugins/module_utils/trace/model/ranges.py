@@ -36,6 +36,9 @@ def intersect(one: Ranges, other: Ranges) -> Ranges:
         return one
     if len(one) < len(other):
         one, other = other, one
+    if len(one) == 2:
+        first, end = max(one[0], other[0]), min(one[1], other[1])
+        return (first, end) if first < end else ()
     found: list[int] = []
     for first, end in intervals(other):
         start, stop = bisect_right(one, first), bisect_left(one, end)
@@ -55,6 +58,8 @@ def complement(ranges: Ranges) -> Ranges:
 
 def subtract(one: Ranges, other: Ranges) -> Ranges:
     """Return the numbers that are only in the first set."""
+    if not other:
+        return one
     if len(other) > _MANY_BORDERS:
         other = intersect(one, other)
     return intersect(one, complement(other))

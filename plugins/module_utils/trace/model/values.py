@@ -69,6 +69,14 @@ def number_range(text: str) -> Ranges:
     return (int(first, 0), int(last or first, 0) + 1) if first else ()
 
 
+def ports_of(text: str) -> Ranges:
+    """Return the ports of a text of nftables, such as ``80-90`` or ``ssh``. Raises ``ValueError``."""
+    try:
+        return number_range(text) if text[:1].isdigit() else single(socket.getservbyname(text.strip('"')))
+    except OSError:
+        raise ValueError(text) from None
+
+
 def address_and_port(text: str) -> tuple[Ranges, Ranges]:
     """Return the values of a text such as ``192.0.2.1-192.0.2.5:80-90``; nothing for a missing part."""
     if text.startswith("["):

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import re
-import socket
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, partial
@@ -42,7 +41,7 @@ from ..model.ranges import (
 )
 from ..model.rules import DNAT, SNAT
 from ..model.splits import Parts, Split, always, assume, at_random, decided, in_field, negate, never
-from ..model.values import address_range, number_range, protocol_number
+from ..model.values import address_range, number_range, ports_of, protocol_number
 
 _ICMP_TYPES = {
     "icmp": {"echo-reply": 0, "destination-unreachable": 3, "source-quench": 4, "redirect": 5, "echo-request": 8,
@@ -138,13 +137,6 @@ def _field(text: str, position: int, numbers: Callable[[str], Ranges]) -> Key:
     return Key(text, numbers, partial(in_field, position), position)
 
 
-def _ports(text: str) -> Ranges:
-    try:
-        return number_range(text) if text[:1].isdigit() else single(socket.getservbyname(text.strip('"')))
-    except OSError:
-        raise ValueError(text) from None
-
-
 def _interfaces(text: str) -> Ranges:
     name = text.strip('"')
     return interface_names(name[:-1] + "+" if name.endswith("*") else name)
@@ -230,7 +222,7 @@ def _random(_host: Host, text: str, count: str, offset: str | None) -> Key:
 _KEYS: Sequence[tuple[str, Callable[..., Key]]] = [
     (r"ip6? ([sd]addr)(?! &)", lambda _host, text, name: _field(text, _FIELDS[name], address_range)),
     (r"(?:th|tcp|udp|udplite|sctp|dccp) ([sd]port)(?! &)",
-     lambda _host, text, name: _field(text, _FIELDS[name], _ports)),
+     lambda _host, text, name: _field(text, _FIELDS[name], ports_of)),
     (r"meta l4proto|ip protocol|ip6 nexthdr|ct (?:original )?protocol",
      lambda _host, text: _field(text, field.PROTOCOL, lambda value: single(protocol_number(value)))),
     (r"ct state(?! &)", lambda _host, text: Key(
@@ -245,7 +237,7 @@ _KEYS: Sequence[tuple[str, Callable[..., Key]]] = [
     (r"ct status & ([sd]nat)", lambda _host, text, name: Key(text, named=lambda value: (
         _status(text, name) if value == name else negate(_status(text, name))))),
     (r"ct (original|reply) (?:ip6? )?([sd]addr|proto-src|proto-dst)", lambda _host, text, side, name: Key(
-        text, address_range if name.endswith("addr") else _ports,
+        text, address_range if name.endswith("addr") else ports_of,
         lambda values: of_connection((in_reply if side == "reply" else in_original)(_FIELDS[name], values), text))),
     (r"ct direction", lambda _host, text: Key(text, named=lambda value: of_connection(
         with_history(lambda branch: branch.is_reply == (value == "reply")), f"{text} {value}"))),

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from functools import cache, partial
 
 from ...netfilter.model import IPV4
 from ...netfilter.nftables.listing import element_text, parse_elements
@@ -69,6 +69,11 @@ _LAST_HOP = re.compile(r"ip6? (?:ttl|hoplimit) [01]")
 _NAT_FLAGS = r"(?:random|fully-random|persistent)(?:,\S+)?"
 
 
+@cache
+def _whole_words(pattern: str) -> re.Pattern[str]:
+    return re.compile(rf"(?:{pattern})(?= |$)")
+
+
 class RuleParser:
     """Reads one rule from left to right. Raises ``ValueError`` and ``LookupError``."""
 
@@ -85,7 +90,7 @@ class RuleParser:
 
     def _take(self, pattern: str) -> str:
         """Return the next words and go past them, if they match."""
-        found = re.compile(rf"(?:{pattern})(?= |$)").match(self._text, self._position)
+        found = _whole_words(pattern).match(self._text, self._position)
         if found is None:
             return ""
         self._position = found.end() + 1
