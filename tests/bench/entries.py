@@ -3,12 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Measure how the cost of effects grows: ``python tests/bench/entries.py [CASE[:DATAPLANE] …]`` (as root).
 
-The cases are ``ranges``, ``floating_ips``, ``pools``, and the reviews ``review``, ``announced`` and ``one_pod``. The
-last two have mappings with ``announce`` and ``ports``, for many pods or for one. Each case runs with a tenth of its
-entries, and with all. The node has its pods on a bridge. In the case ``floating_ips``, each pod has the rules that the
-bridge plugin writes with ``ipMasq``. The figures are the CPU seconds of all processes: those of a module's task on the
-node, with its default checks, or for a review those of the whole ``site.yml --check``. The exit status is 1 if a limit
-is exceeded.
+The cases are ``ranges``, ``floating_ips``, ``pools``, and the reviews ``review``, ``announced``, ``own_ports`` and
+``one_pod``. The last three have mappings with ``announce`` and ``ports``: with three lists of ports, with another list
+for each address, and for a single pod. Each case runs with a tenth of its entries, and with all. The node has its pods
+on a bridge. In the case ``floating_ips``, each pod has the rules that the bridge plugin writes with ``ipMasq``. The
+figures are the CPU seconds of all processes: those of a module's task on the node, with its default checks, or for a
+review those of the whole ``site.yml --check``. The exit status is 1 if a limit is exceeded.
 """
 
 from __future__ import annotations
@@ -33,6 +33,7 @@ from support.samples.many_entries import (
     blocked_ranges,
     floating_ips,
     floating_ips_of_one_pod,
+    floating_ips_with_own_ports,
     pools,
 )
 
@@ -42,6 +43,7 @@ CASES = {"ranges": ("service_loop_block", "cidrs", blocked_ranges, 1000, 2),
          "pools": ("calico_masq", "pools", pools, 1000, None),
          "review": ("", "calico_nat_floating_ip_mappings", floating_ips, 2000, 20),
          "announced": ("", "calico_nat_floating_ip_mappings", announced_floating_ips, 600, 15),
+         "own_ports": ("", "calico_nat_floating_ip_mappings", floating_ips_with_own_ports, 600, 15),
          "one_pod": ("", "calico_nat_floating_ip_mappings", floating_ips_of_one_pod, 600, 15)}
 #: Ten times the entries may cost so many times as much.
 MOST_GROWTH = 12
@@ -77,7 +79,7 @@ def costs(case, dataplane, count):
     with tempfile.TemporaryDirectory() as name, node() as host:
         folder = Path(name)
         add_bridge(host)
-        if case in ("announced", "one_pod"):
+        if case in ("announced", "own_ports", "one_pod"):
             add_neighbours(host)
         if not module:
             fleet = Fleet(folder, {"node1": host}, node_kube_nat=False, node_calico_nat=True, node_families=["ipv4"],

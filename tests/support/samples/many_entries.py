@@ -22,6 +22,12 @@ def announced_floating_ips(count):
             for number, mapping in enumerate(floating_ips(count))]
 
 
+def floating_ips_with_own_ports(count):
+    """No two of them share a port."""
+    return [{**mapping, "ports": [1000 + 2 * number, f"{3000 + 2 * number}/udp"]}
+            for number, mapping in enumerate(announced_floating_ips(count))]
+
+
 def floating_ips_of_one_pod(count):
     return [{**mapping, "internal": "10.244.0.2"} for mapping in announced_floating_ips(count)]
 

@@ -119,6 +119,9 @@ def _worst(reaches: Iterable[_Reach]) -> _Reach:
 
 def _of_closed_ports(ways: list[GradedWay]) -> _Reach:
     if misses := certain_misses(ways):
+        # No other floating IP can share a reason that names these ports.
+        address = misses[0].connection.destinations
+        misses[0].branch.observe(address, address)
         return _Reach(EffectState.WITHOUT_EFFECT, reasons.of_open_port(misses[0]))
     unknown = next((way for way in ways if way.grade != WayGrade.HIT), None)
     return _Reach(EffectState.UNKNOWN, reasons.of_unknown(unknown)) if unknown else _REACHED

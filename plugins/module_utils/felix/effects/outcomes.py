@@ -18,7 +18,7 @@ from ...trace.evaluate.connection import Exchange, sender
 from ...trace.evaluate.path import NodePath
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.packets import NEW, Branch, Observer, Packets
-from ...trace.model.ranges import NO_INTERFACE, Ranges, contains, interface_names, intersect, only, single, subtract
+from ...trace.model.ranges import NO_INTERFACE, Ranges, interface_names, intersect, only, single, subtract
 from ...trace.model.routing import NO_ROUTE
 from ...trace.model.rules import ACCEPT, UNKNOWN
 from ...trace.model.values import CLIENT_PORTS, protocol_number
@@ -172,8 +172,38 @@ def _is_of_floating_ips(_table: str, name: str) -> bool:
     return name.endswith((FIP_DNAT, FIP_SNAT))
 
 
-def _named_address(tests: Iterable[tuple[int, Ranges, bool]]) -> int | None:
-    return next((values[0] for _position, values, holds in tests if holds and only(values) is not None), None)
+class _Test(NamedTuple):
+    """A comparison that the trace of a floating IP has made."""
+
+    #: Of the external address (0), the pod (1) or the ports of a protocol.
+    position: int
+    values: Ranges
+    #: See ``_compared``.
+    result: bool | Ranges
+
+
+def _compared(own: Ranges, values: Ranges) -> bool | Ranges:
+    """Return whether a set has some addresses or ports. If it has only a part of them, return these themselves."""
+    common = intersect(own, values)
+    return bool(common) if common in ((), own) else own
+
+
+def _only_member(tests: Iterable[_Test]) -> Ranges:
+    """Return the address or the ports that each member of a class must have; empty if there are none."""
+    for _position, values, result in tests:
+        if isinstance(result, tuple):
+            return result
+        if result and only(values) is not None:
+            return values
+    return ()
+
+
+def _class_of(connection: IntendedConnection) -> tuple[object, tuple[Ranges, ...]]:
+    """Return what the connections of a class have in common, and the values in which they can differ."""
+    traced = _traced_ports(connection) if connection.open_ports else ()
+    protocols = tuple((protocol, only(ports) is None) for protocol, ports in traced)
+    return ((connection.client, connection.link, connection.aim, protocols),
+            (connection.destinations, connection.target, *(ports for _protocol, ports in traced)))
 
 
 def answers_by_class(connections: Iterable[IntendedConnection],
@@ -181,25 +211,24 @@ def answers_by_class(connections: Iterable[IntendedConnection],
                      ) -> Iterator[tuple[IntendedConnection, _Answer]]:
     """Yield each connection with its answer. Floating IPs that no other rule and no route tells apart share one.
 
-    ``answer`` must pass the observer to its traces, and must not name the addresses of a floating IP.
+    ``answer`` must pass the observer to its traces, and must not name the addresses of a floating IP. If it names
+    ports, it must tell the observer that it has compared the external address with itself.
     """
-    #: For each class: whether the external address (0) or the pod (1) was in each set that it was compared with.
-    #: A class that can have only one pod or one external address is listed under that address.
-    classes: dict[object, list[tuple[list[tuple[int, Ranges, bool]], _Answer]]] = defaultdict(list)
+    #: A class that can have only one pod, external address or port is listed under that.
+    classes: dict[object, list[tuple[list[_Test], _Answer]]] = defaultdict(list)
     for connection in connections:
         if connection.kind != EffectKind.FLOATING_IP:
             yield connection, answer(connection, None)
             continue
-        addresses = connection.destinations[0], connection.target[0]
-        origin = connection.client, connection.link, connection.aim, connection.open_ports
-        for tests, shared in chain.from_iterable(classes[origin, address] for address in (*addresses, None)):
-            if all(contains(values, addresses[position]) == holds for position, values, holds in tests):
+        origin, fields = _class_of(connection)
+        for tests, shared in chain.from_iterable(classes.get((origin, member), ()) for member in (*fields, ())):
+            if all(_compared(fields[position], values) == result for position, values, result in tests):
                 yield connection, shared
                 break
         else:
             observer = Observer(_is_of_floating_ips, _Comparisons(), needs_each_rule=False)
             own = answer(connection, observer)
-            tests = [(position, values, contains(values, address)) for compared, values in set(observer.comparisons)
-                     for position, address in enumerate(addresses) if compared == single(address)]
-            classes[origin, _named_address(tests)].append((tests, own))
+            tests = [_Test(position, values, _compared(field, values)) for compared, values in set(observer.comparisons)
+                     for position, field in enumerate(fields) if compared == field]
+            classes[origin, _only_member(tests)].append((tests, own))
             yield connection, own

@@ -78,10 +78,7 @@ class JumpPlaces:
 
     @cached_property
     def _entries(self) -> CalicoEntries:
-        """A floating IP with ``ports`` is not in Felix's chains, so no jump matters to it."""
-        entries = CalicoEntries.of(self._rules)
-        return entries._replace(floating_ips={external: pod for external, pod in entries.floating_ips.items()
-                                              if network_ranges(external) not in entries.open_ports})
+        return CalicoEntries.of(self._rules)
 
     def place(self, shared: SharedChain, foreign: Sequence[str], current: int | None, lowest: int) -> Jump:
         """Return the jump to a shared chain with its position. If that cannot be traced, it is Felix's.
@@ -93,7 +90,9 @@ class JumpPlaces:
         default = 0 if jump.position == HEAD else len(foreign)
         try:
             traced = self._traced(shared.name in (names.PREROUTING, names.OUTPUT))
-            connections = list(filter(_CONCERNS[shared.name], intended_connections(self._entries, traced.links)))
+            # A floating IP with ``ports`` is not in Felix's chains, so no jump matters to it.
+            connections = [connection for connection in intended_connections(self._entries, traced.links)
+                           if _CONCERNS[shared.name](connection) and not connection.open_ports]
             chain = _ParentChain(traced, self._table, jump, foreign, connections)
             exceptions = partial(
                 ExceptionSearch(traced, self._table, _masqueraded(self._entries), connections).among, foreign)

@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import cached_property, lru_cache
 
 from ..model.limits import check_branches
-from ..model.packets import DESTINATION, DESTINATION_PORT, IN_INTERFACE, OUT_INTERFACE, SOURCE, Branch
+from ..model.packets import DESTINATION, DESTINATION_PORT, IN_INTERFACE, OUT_INTERFACE, SOURCE, SOURCE_PORT, Branch
 from ..model.ranges import Ranges, intersect, members, only, union
 from ..model.splits import Split, assume, split_all
 from .nftables_keys import Key
@@ -55,7 +55,9 @@ class Lookup:
         matching, other = self._any_element(branch)
         position, element = self._keys[0].position, ""
         if matching and matching.steps is not None and position is not None and only(matching.packets[position]):
-            element = next((one for one, _part in self.find(matching._replace(observer=None))[0]), "")
+            # The step names the element, so the observer must not take another port for the same.
+            observer = matching.observer if position in (SOURCE_PORT, DESTINATION_PORT) else None
+            element = next((one for one, _part in self.find(matching._replace(observer=observer))[0]), "")
         return [(element, matching)] if matching else [], [other] if other else []
 
     @cached_property
