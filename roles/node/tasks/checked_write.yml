@@ -33,11 +33,12 @@
 - name: Confirm the change and stop the rollback timer
   metal.nodenet._change_step:
     step: confirm
-  when: not fleet_turn.confirms_last
+  when: fleet_turn.confirmation == 0
 
-# If the controller is lost now, this node rolls back, and leaves the address to the confirmed one.
-- name: Confirm a node whose floating IP has moved to another one
-  metal.nodenet._change_step:
-    step: confirm
-  when: fleet_turn.confirms_last
+# The loop of each host begins with the first round, so Ansible runs the includes in the order of the rounds.
+- name: Confirm the old nodes of floating IPs after the new ones
+  ansible.builtin.include_tasks: confirm_later.yml
+  loop: "{{ range(1, fleet_turn.confirmation + 1) | list }}"
+  loop_control:
+    loop_var: fleet_round
   run_once: "{{ not fleet_verdict.has_moves }}"  # noqa: run-once[task]

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Two nodes that show the names of their pods, on a segment whose router is both client and server."""
+"""Nodes that show the names of their pods, on a segment whose router is both client and server."""
 
 from __future__ import annotations
 
@@ -42,7 +42,8 @@ class OwnPods:
 
     def add_routes(self, node: int) -> None:
         self.nodes[node].ip("route", "add", "default", "via", ROUTER)
-        self.nodes[node].ip("route", "add", f"10.244.{3 - node}.0/24", "via", f"192.0.2.1{3 - node}")
+        for other in self.nodes.keys() - {node}:
+            self.nodes[node].ip("route", "add", f"10.244.{other}.0/24", "via", f"192.0.2.1{other}")
 
     def masquerade(self, node: int) -> None:
         self.nodes[node].iptables("-t", "nat", "-A", "POSTROUTING", "-s", "10.244.0.0/16", "!", "-d", "10.244.0.0/16",
@@ -108,6 +109,6 @@ def _connects(client: Node, address: str) -> bool:
 
 
 @contextlib.contextmanager
-def own_pods() -> Iterator[OwnPods]:
+def own_pods(count: int = 2) -> Iterator[OwnPods]:
     with contextlib.ExitStack() as stack:
-        yield OwnPods(stack.enter_context(segment(2)), stack)
+        yield OwnPods(stack.enter_context(segment(count)), stack)

@@ -56,3 +56,14 @@ def test_a_rollback_names_only_the_runs_that_it_has_undone():
     text = result_markdown(rollback, [])
     assert "Run second." in text.splitlines()[2] and "third" not in text.splitlines()[2]
     assert "## Undone: run second\n" in text
+
+
+@pytest.mark.parametrize(("steps", "is_named"), [
+    ([], True), ([records.ConfirmSent(), records.CommandEnded(False)], True),
+    ([records.CommandEnded(False)], False), ([records.ConfirmSent(), records.Confirmed(["rules"], None)], False)])
+def test_swapped_addresses_are_named_while_a_confirmation_is_in_doubt(steps, is_named):
+    written = [records.Prepared(), records.WriteSent(), records.WriteEnded(False, True)]
+    result = result_of([JournalEntry(records.CommandBegun("role", ["a", "b"])),
+                        JournalEntry(records.BatchBegun(["a", "b"], "r", swapped=["192.0.2.25"])),
+                        *(JournalEntry(step, host) for step in (*written, *steps) for host in "ab")])
+    assert list(result.swapped) == (["192.0.2.25"] if is_named else [])

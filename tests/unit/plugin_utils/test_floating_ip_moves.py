@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floatin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import VerdictNotes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.confirmation_order import ConfirmationOrder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Traffic
 
 ADDRESS, POD, EARLIER_POD = "203.0.113.7", "10.244.2.10", "10.244.2.9"
@@ -32,3 +33,15 @@ def test_a_floating_ip_also_moves_to_a_node_that_has_kept_an_old_rule(is_release
     notes = VerdictNotes.of(Verdict(floating_ips=fleet_floating_ips(fleet, [])))
     assert notes.moves.get(ADDRESS) == hosts
     assert notes.released == ([] if after else [ADDRESS])
+
+
+@pytest.mark.parametrize(("moves", "order", "swapped"), [
+    (["ab"], "1000", []), (["ab", "bc", "cd"], "3210", []), (["ab", "ac", "ad"], "1000", []),
+    (["ab", "ba"], "0000", ["ab", "ba"]), (["da", "ab", "ba", "bc"], "1102", ["ab", "ba"]),
+    (["ab", "bc", "ca"], "0000", ["ab", "bc", "ca"]), (["ax", "xa"], "0000", [])])
+def test_a_host_is_confirmed_after_those_that_get_its_addresses(moves, order, swapped):
+    """Each address is named after its old and its new host."""
+    notes = VerdictNotes(moves={move: list(move) for move in moves}, old_hosts={move: [move[0]] for move in moves})
+    confirmations = ConfirmationOrder(list("abcd"), notes)
+    assert "".join(str(confirmations.position(name)) for name in "abcd") == order
+    assert confirmations.swapped == swapped

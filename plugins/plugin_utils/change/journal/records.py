@@ -63,6 +63,8 @@ class BatchBegun(JournalRecord):
     #: How many batches in a row have been canaries, with this one.
     canaries: int = 0
     play: str = ""
+    #: See ``ConfirmationOrder``.
+    swapped: Sequence[str] = ()
 
 
 @dataclass(frozen=True)

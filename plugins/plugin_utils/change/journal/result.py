@@ -45,6 +45,8 @@ class CommandResult:
     notes: list[str] = field(default_factory=list)
     #: The hosts of each handler that a stop has kept from running.
     handlers: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    #: The floating IPs that the hosts of the last batch swap, while the command cannot tell which hosts are confirmed.
+    swapped: Sequence[str] = ()
 
     @property
     def is_write(self) -> bool:
@@ -148,6 +150,10 @@ class _Reader:
         stops = [entry for entry in entries if isinstance(entry.record, (records.Stopped, records.Resumed))]
         if result.is_ended or stop_of(stops) or not batch.unconfirmed:
             result.reason = why_not(entries, "", JournalStep.BATCH) or _rescued_refusal(stops)
+        is_in_doubt = any(member.may_have_confirmed and not (member.confirmed or member.undone)
+                          for member in batch.members.values())
+        if batch.unconfirmed and (is_in_doubt or not result.is_ended):
+            result.swapped = batch.begun.swapped
         if self._has_succeeded:
             result.handlers = {}
         self._has_succeeded &= not result.reason

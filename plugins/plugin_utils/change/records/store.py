@@ -42,6 +42,8 @@ class VerdictNotes(NamedTuple):
     taken_over: Sequence[str] = ()
     #: The Services that lose connections, as far as that is accepted.
     accepted_services: Sequence[str] = ()
+    #: The old hosts alone of each floating IP in ``moves``.
+    old_hosts: Mapping[str, Sequence[str]] = {}
 
     @classmethod
     def of(cls, verdict: Verdict) -> VerdictNotes:
@@ -53,7 +55,8 @@ class VerdictNotes(NamedTuple):
                    {floating.address: hosts for floating in verdict.floating_ips if (hosts := _moved_on(floating))},
                    sorted({result.text for result in verdict.expectations
                            if result.grade is not None and result.grade > Grade.UNKNOWN and not result.is_broken}),
-                   sorted(verdict.taken_over), _accepted_services(verdict))
+                   sorted(verdict.taken_over), _accepted_services(verdict),
+                   {floating.address: floating.left for floating in verdict.floating_ips if _moved_on(floating)})
 
     def joined(self, later: VerdictNotes) -> VerdictNotes:
         """Return the notes about two verdicts of one run."""
@@ -61,7 +64,8 @@ class VerdictNotes(NamedTuple):
         return VerdictNotes([*self.accepted_breaks, *breaks], sorted({*self.released, *later.released}),
                             {**self.moves, **later.moves}, sorted({*self.unmet, *later.unmet}),
                             sorted({*self.taken_over, *later.taken_over}),
-                            sorted({*self.accepted_services, *later.accepted_services}))
+                            sorted({*self.accepted_services, *later.accepted_services}),
+                            {**self.old_hosts, **later.old_hosts})
 
 
 def _accepted_services(verdict: Verdict) -> list[str]:

@@ -16,7 +16,6 @@ from ansible.errors import AnsibleError
 
 from ....module_utils.agent.commit_confirm.writes import RULES
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.felix.address_names import FLOATING_IPS
 from ...common.node.agent import agent_arguments
 from ...common.node.running_guards import note_guard
 from ...common.report.groups import only_stores
@@ -31,10 +30,10 @@ from ..look.host_record import HostRecord
 from ..look.host_settings import PERSISTENCE, HostSettings
 from ..look.host_steps import GUARD, failure_of_execution
 from ..look.modules import NodeModules
-from ..records.host_changes import HostChanges
 from ..records.store import ReviewStore
 from .armed_guards import user_and_host
 from .batches import ChangeKind
+from .confirmation_order import ConfirmationOrder
 from .decision import judged_changes
 from .earlier_runs import marks_of
 from .node_write import NodeWrite, refused_task
@@ -82,14 +81,7 @@ def begin_write(modules: NodeModules) -> dict[str, Any]:
                    modules.host)
     return {"probes": probes, "probe_tasks": probe_tasks, "python": record.python, "has_trials": has_trials,
             "has_partner": modules.host in running.begun.partners,
-            "confirms_last": _only_gives_up(modules.host, changes)}
-
-
-def _only_gives_up(host: str, changes: HostChanges) -> bool:
-    """Return whether floating IPs move away from a host, and none to it. It must not confirm before their new hosts."""
-    moving = [address for address, hosts in ReviewStore.read().verdict_notes.moves.items() if host in hosts]
-    held = changes.joint.outlook.after.get(FLOATING_IPS, {}) if changes.joint.outlook else {}
-    return bool(moving) and held.keys().isdisjoint(moving)
+            "confirmation": ConfirmationOrder(batch.hosts, ReviewStore.read().verdict_notes).position(modules.host)}
 
 
 def write_in_batch(modules: NodeModules) -> dict[str, Any]:

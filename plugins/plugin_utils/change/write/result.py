@@ -178,7 +178,12 @@ def _host_changes(result: CommandResult) -> list[str]:
 def _stranded(result: CommandResult) -> list[str]:
     lines = [f"Floating IP {first_names(addresses)}: removed from {host}, and now on no node of this run."
              for host, addresses in result.stranded_addresses().items()]
-    return lines and [*lines, "If clients still need it, write it on its new node, or give it back to the old one."]
+    if lines:
+        lines.append("If clients still need it, write it on its new node, or give it back to the old one.")
+    if result.swapped:
+        lines.append(f"Floating IP {first_names(result.swapped)}: the nodes swap these addresses. If only some of them "
+                     "are confirmed, an address is on no node when the other guards end. Then run the command again.")
+    return lines
 
 
 def _hosts_with(result: CommandResult, *results: str) -> list[str]:

@@ -26,6 +26,7 @@ from ..records.host_changes import HostChanges
 from ..records.store import ReviewStore
 from ..report.entries import counted_as
 from .batches import BatchLimits, all_at_once, groups_of, oversized_batches, plan_batches
+from .confirmation_order import ConfirmationOrder
 from .result import save_running_result
 from .trials.batch import put_senders_aside, senders_of_batch
 from .trials.results import had_no_connection, lacks_evidence
@@ -49,11 +50,13 @@ class RunningBatch(NamedTuple):
 
     def begin(self, run_id: str, is_canary: bool, name: str = "") -> None:
         """Make this the running batch. ``name``: tells it from the batch before it."""
-        moves, earlier = ReviewStore.read().verdict_notes.moves.values(), running_batch().begun
-        partners = {host: group for group in groups_of(self.hosts, moves) for host in group if len(group) > 1}
+        notes, earlier = ReviewStore.read().verdict_notes, running_batch().begun
+        groups = groups_of(self.hosts, notes.moves.values())
+        partners = {host: group for group in groups for host in group if len(group) > 1}
         canaries = earlier.canaries + 1 if is_canary and needs_canary() else int(is_canary)
         put_senders_aside()
-        enter_of_batch(BatchBegun(self.hosts, run_id, partners, self.forks, name, canaries, running_play_id()))
+        enter_of_batch(BatchBegun(self.hosts, run_id, partners, self.forks, name, canaries, running_play_id(),
+                                  ConfirmationOrder(self.hosts, notes).swapped))
 
     @property
     def waves(self) -> int:
