@@ -12,6 +12,7 @@ bugfixes:
     next write or healing corrects its route.
   - >-
     Change windows - A rollback no longer announces an address that another node still holds. The new node of a floating
-    IP confirms first, so that a lost controller leaves one holder.
+    IP confirms first, so that a lost controller leaves one holder. If nodes swap addresses, no order does that, and the
+    result names the addresses.
   - >-
     Modules - Healing and the restore at boot announce an address behind a router that answers for its whole subnet.
