@@ -94,6 +94,10 @@ class StateDir:
         """Return whether a file exists; without parts, whether the directory exists."""
         return os.path.lexists(self.file(*parts))
 
+    def is_empty(self) -> bool:
+        """Return whether the directory has no files, or does not exist."""
+        return not self.names("")
+
     def create(self, *parts: str) -> None:
         """Create the directory or a folder in it. Only root can read it."""
         try:

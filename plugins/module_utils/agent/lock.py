@@ -46,14 +46,15 @@ class LockedError(StateError):
 @contextlib.contextmanager
 def locked(state_dir: StateDir, holder: str | None, wait: float = WAIT,
            while_waiting: Callable[[], None] = lambda: None) -> Iterator[int]:
-    """Hold the lock, and create the state directory if it does not exist. Raises ``LockedError``.
+    """Hold the lock. Raises ``LockedError``.
 
     ``holder``: shown in the messages of programs that wait. The kernel releases the lock when this process and all
     tools that it started have ended. So if a run is killed, the next one waits until its ``iptables-restore`` is done.
     ``while_waiting`` is called after each attempt that fails. A program that only reads has no name, so it does not
-    change ``lock_time``. The block gets the ``lock_time`` that the previous holder has left.
+    change ``lock_time``. Only a program with a name creates the state directory, so no service brings it back after
+    a removal. The block gets the ``lock_time`` that the previous holder has left.
     """
-    handle = _acquire(state_dir, wait, while_waiting)
+    handle = _acquire(state_dir, wait, while_waiting, may_create=holder is not None)
     try:
         carrier = _held[handle] = lock_carrier.create(handle, Purpose.OTHER)
         previous = lock_time(state_dir)
@@ -112,14 +113,19 @@ def lock_time(state_dir: StateDir) -> int:
         return 0
 
 
-def _acquire(state_dir: StateDir, wait: float, while_waiting: Callable[[], None]) -> int:
+def _acquire(state_dir: StateDir, wait: float, while_waiting: Callable[[], None], may_create: bool) -> int:
     """Return the file descriptor of the locked file."""
     path, deadline = state_dir.file(LOCK), time.monotonic() + wait
     while True:
-        state_dir.create()
+        if may_create:
+            state_dir.create()
+        # A removal deletes the lock file last, so the order of these questions matters.
+        creates_file = may_create or not (state_dir.exists(LOCK) or state_dir.is_empty())
         try:
             # An existing file can be opened for reading on a read-only disk.
-            handle = os.open(path, os.O_RDONLY | os.O_CREAT, 0o600)
+            handle = os.open(path, os.O_RDONLY | (os.O_CREAT if creates_file else 0), 0o600)
+        except FileNotFoundError:
+            raise LockedError(f"{state_dir.path} was removed") from None
         except OSError as error:
             raise StateError(f"{path} cannot be opened: {error.strerror}") from None
         try:

@@ -11,6 +11,7 @@ import signal
 import socket
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -42,6 +43,25 @@ def test_a_program_that_waited_while_the_directory_was_removed_gets_the_lock(tmp
     finally:
         release.set()
         waiting.join(30)
+
+
+@pytest.mark.parametrize("remove", [shutil.rmtree, lambda path: os.unlink(f"{path}/lock")])
+def test_a_reader_that_waited_leaves_nothing_in_the_way_of_a_removal(tmp_path: Path, remove) -> None:
+    state = StateDir(str(tmp_path / "state"))
+    with ThreadPoolExecutor(1) as pool, locked(state, "removing program"):
+        reading = pool.submit(locked(state, None, wait=30).__enter__)
+        wait_until(lambda: _opened_twice(state), "the reader waits for the lock")
+        remove(state.path)
+    with pytest.raises(LockedError, match="was removed"):
+        reading.result()
+    assert not state.exists("lock")
+
+
+def test_a_reader_locks_a_directory_that_has_lost_only_its_lock_file(tmp_path: Path) -> None:
+    state = StateDir(str(tmp_path / "state"))
+    state.create("applied")
+    with locked(state, None), pytest.raises(LockedError), locked(state, "other program", wait=0):
+        pass
 
 
 def _opened_twice(state: StateDir) -> bool:

@@ -155,11 +155,12 @@ class PodSource:
     def _follow(self, has_other_run: bool) -> dict[str, str]:
         """Return the error of each module whose update has failed. Raises ``NetfilterError``."""
         state_dir, is_first = self._loop.state_dir, self._errors is None
-        if not state_dir.exists():
+        is_removed = state_dir.is_empty()
+        if is_removed:
             self._configurations, self.has_entries, self._lock_time = (), False, 0
         pods = self._read_pods()
         is_current = not (has_other_run or any(is_outdated(stored.module, pods) for stored in self._configurations))
-        if is_current or not state_dir.exists():
+        if is_current or is_removed:
             return {}
         with locked(state_dir, None, while_waiting=self._while_waiting):
             if self._lock_time != lock_time(state_dir):
