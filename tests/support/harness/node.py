@@ -83,11 +83,15 @@ class Node:
     def close(self) -> None:
         """Delete the namespace, and end the service that follows its pods."""
         if any(_RUNTIME_FOLDER.glob("pods-status-*")):
-            for pid in self.pod_followers():
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
+            self.kill_pod_followers()
         _run(["ip", "netns", "del", self.name])
         shutil.rmtree(self._state_dir, ignore_errors=True)
+
+    def kill_pod_followers(self) -> None:
+        """End the service that follows the pods of the namespace."""
+        for pid in self.pod_followers():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
 
     def pod_followers(self) -> list[int]:
         """Return the processes of ``nodenet.pyz follow --pods`` in the namespace."""

@@ -62,6 +62,8 @@ def test_the_restore_needs_no_network_and_healing_completes_it(nft_agent):
         nft_agent.node.open()
         nft_agent.ok("restore")
         assert FLOATING not in site.tables()
+        # The service would do the work, and healing would leave it to that.
+        nft_agent.node.kill_pod_followers()
         site.connect()
         site.start_pod("mail/smtp-0", "10.244.1.25")
         site.start_pod("billing/api", BILLING)
