@@ -16,9 +16,10 @@ from pathlib import Path
 from live.life.events import PRECONDITIONS, Events, is_possible
 from live.life.printed import PrintedCommands
 from live.life.procedures import Procedures
+from live.life.promises import BrokenPromise, demand
 from live.life.steps import first_step, next_step, printed_step
 from live.life.windows import Windows
-from live.life.world import BrokenPromise, World, demand
+from live.life.world import World
 from support.harness.commits import PREVIOUS_RELEASE
 
 

@@ -8,7 +8,8 @@ from __future__ import annotations
 import re
 import shlex
 
-from live.life.world import demand, hosts_of
+from live.life.promises import demand
+from live.life.world import hosts_of
 
 
 class PrintedCommands:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from contextlib import ExitStack
 
-from live.life.world import demand
+from live.life.promises import demand
 from support.generators.random_windows import node_port
 
 

@@ -12,8 +12,9 @@ from typing import Any, NamedTuple
 
 from live.life.controller import FIRST_HOST, PLAN
 from live.life.fleet_model import PROXY
+from live.life.promises import demand
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
-from live.life.world import NO_OPTIONS, demand, hosts_of, some
+from live.life.world import NO_OPTIONS, hosts_of, some
 from support.harness.waiting import wait_until
 from support.networks.window_network import FAR
 

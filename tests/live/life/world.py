@@ -9,7 +9,7 @@ import json
 import re
 import resource
 import time
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from ipaddress import ip_address
 from typing import NamedTuple
 
@@ -18,26 +18,12 @@ from live.life.cluster import LifeCluster
 from live.life.controller import SYNC_PERIOD, LifeController
 from live.life.fleet_model import FleetModel
 from live.life.machine import LifeMachine
+from live.life.promises import BrokenPromise, demand, eventually
 from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, predict
 from support.generators.random_windows import SERVICES, node_port
 from support.networks.window_network import ALL_NODES, ALL_PODS, ON_ETH1, WindowNetwork, version_of
 
-#: A failure names one of these.
-PROMISES = {
-    0: "each node has the connections of the last settings that it was given",
-    1: "with the gate on, a write breaks only connections that a review has shown and that were accepted",
-    2: "no run is refused for a loss that would not happen",
-    3: "a refused run and its rollback change no connection, and another rollback restores the earlier ones",
-    4: "a forbidden client is admitted only after an edit that says so",
-    5: "a followed node never returns to an endpoint that it has left, and its health ports are true",
-    6: "verify is ok without a warning only if the rules are right and whatever updates them works",
-    7: "a second run changes nothing, and the rules of another program are never touched",
-    8: "after each run, a follower still follows, unless a rollback has warned that it does not",
-    9: "no run changes the rules of a running kube-proxy",
-    10: "a result offers an undo only if there is something to undo, and each printed command works as typed"}
 NO_OPTIONS = "nodenet-follow has no options"
-#: A follower pauses for up to 30 seconds after a failure.
-_SECONDS = 60
 _HEALTH_PORTS = [1000 + node_port(name, choice) for name in SERVICES for choice in (0, 1)]
 
 
@@ -48,17 +34,6 @@ class Printed(NamedTuple):
     #: The playbook and the options of that run.
     playbook: str
     options: tuple
-
-
-class BrokenPromise(AssertionError):
-    def __init__(self, number, evidence):
-        super().__init__(f"broken promise {number} ({PROMISES[number]}): {evidence}")
-        self.number = number
-
-
-def demand(condition, promise, evidence):
-    if not condition:
-        raise BrokenPromise(promise, evidence)
 
 
 def some(attempts):
@@ -82,16 +57,6 @@ def hosts_of(command, default):
     """Return the hosts to which a command is limited."""
     limit = re.search(r"--limit[ =](\S+)", command)
     return limit[1].split(",") if limit else default
-
-
-def eventually(check):
-    """Repeat a check until it passes, because followers and the discovery of neighbours take a moment."""
-    start = time.monotonic()
-    while (waited := time.monotonic() - start) < _SECONDS:
-        with suppress(BrokenPromise):
-            return check()
-        time.sleep(0.3 + waited / 5)
-    return check()
 
 
 class World:
