@@ -27,7 +27,9 @@ from .records import EffectKind
 from .traced_node import TracedNode
 
 ALL_PORTS = (1, 65536)
-_PROTOCOLS = tuple(single(protocol_number(name)) for name in ("tcp", "udp"))
+_PROTOCOLS = _TCP, _UDP = tuple(single(protocol_number(name)) for name in ("tcp", "udp"))
+#: Those of VXLAN and Geneve.
+_TUNNEL_PORTS = (4789, 8472, 6081)
 _Answer = TypeVar("_Answer")
 
 
@@ -126,10 +128,14 @@ def grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) 
     branch = exchange.request.branch
     if exchange.last.verdict == UNKNOWN:
         return WayGrade.UNKNOWN
+    if _is_of_tunnel(branch) and not (connection.aim == Aim.REACHES_POD and connection.open_ports):
+        return WayGrade.ASIDE
     if connection.aim == Aim.REACHES_POD:
         return _grade_at_pod(node, connection, exchange)
     if connection.aim == Aim.ONLY_OPEN_PORTS:
-        return WayGrade.MISS if exchange.works else WayGrade.HIT
+        # Untracked packets pass all NAT chains, so they never get to the pod.
+        is_passed_on = leaves_node(node, exchange) and not branch.original
+        return WayGrade.MISS if exchange.works and not is_passed_on else WayGrade.HIT
     if connection.aim == Aim.ENDS and not exchange.works:
         return WayGrade.HIT
     if branch.original or not leaves_node(node, exchange):
@@ -139,6 +145,12 @@ def grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) 
     else:
         is_hit = connection.aim == Aim.KEEPS_SOURCE and not branch.new_source
     return WayGrade.HIT if is_hit else WayGrade.MISS
+
+
+def _is_of_tunnel(branch: Branch) -> bool:
+    """Return whether a CNI keeps the packets from being tracked, because they have the port of its tunnel."""
+    packets = branch.packets
+    return not branch.is_tracked and packets.protocol == _UDP and only(packets.destination_port) in _TUNNEL_PORTS
 
 
 def _has_source(node: TracedNode, connection: IntendedConnection, branch: Branch) -> bool:

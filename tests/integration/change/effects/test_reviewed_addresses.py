@@ -156,6 +156,18 @@ def test_a_floating_ip_is_without_effect_if_one_of_its_keys_is(reviews):
                   ).startswith("port 22/tcp is open")
 
 
+@pytest.mark.parametrize(("port", "mapping", "reason"), [
+    (4789, COMPLETE, ""), (4789, {**MAPPING, "outgoing": True}, ""), (4789, {**MAPPING, "ports": [25]}, ""),
+    (4789, {**MAPPING, "ports": [25, "4789/udp"]}, "at port 4789/udp"), (123, {**MAPPING, "ports": [25]}, ""),
+    (123, {**MAPPING, "outgoing": True, "ports": [25]}, "outgoing: servers outside at port 123")])
+def test_the_untracked_port_of_a_tunnel_takes_no_effect_away(reviews, port, mapping, reason):
+    reviews.site.node.iptables("-t", "raw", "-A", "PREROUTING", "-p", "udp", "--dport", str(port), "-j", "NOTRACK")
+    [effect] = reviews.site.run(floating_ip, check=True, mappings=[mapping], families=["ipv4"])["entry_effects"]
+    assert effect["reason"].startswith(reason) and (effect["state"] == "in_effect") == (not reason), effect
+    [effect] = reviews.site.run(egress_nat, check=True, entries=[PARTNER], families=["ipv4"])["entry_effects"]
+    assert (effect["state"] == "in_effect") == (port == 4789), effect
+
+
 def test_to_restore_the_table_is_no_loss(reviews):
     lists = {"pools": POOLS, "mappings": [COMPLETE], "entries": [PARTNER, KEEP]}
     reviews.write(**lists)
