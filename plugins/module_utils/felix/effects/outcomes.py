@@ -128,14 +128,14 @@ def grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) 
     branch = exchange.request.branch
     if exchange.last.verdict == UNKNOWN:
         return WayGrade.UNKNOWN
-    if _is_of_tunnel(branch) and not (connection.aim == Aim.REACHES_POD and connection.open_ports):
-        return WayGrade.ASIDE
-    if connection.aim == Aim.REACHES_POD:
-        return _grade_at_pod(node, connection, exchange)
     if connection.aim == Aim.ONLY_OPEN_PORTS:
         # Untracked packets pass all NAT chains, so they never get to the pod.
         is_passed_on = leaves_node(node, exchange) and not branch.original
         return WayGrade.MISS if exchange.works and not is_passed_on else WayGrade.HIT
+    if _is_of_tunnel(branch) and not (connection.aim == Aim.REACHES_POD and connection.open_ports):
+        return WayGrade.ASIDE
+    if connection.aim == Aim.REACHES_POD:
+        return _grade_at_pod(node, connection, exchange)
     if connection.aim == Aim.ENDS and not exchange.works:
         return WayGrade.HIT
     if branch.original or not leaves_node(node, exchange):
