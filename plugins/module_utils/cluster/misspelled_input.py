@@ -53,7 +53,8 @@ def misspelling_check(params: ModuleOptions, objects: Sequence[Any] | None, cont
     task = context.task
     if task is None or task.options.state != "present" or task.options.allow_empty:
         return None
-    if context.misspelled_name:
+    # Another node may have that pod. If none has, the verdict of a role has the loss.
+    if context.misspelled_name and not context.is_step:
         raise _refusal([context.misspelled_name], "would remove its rule")
     inline = list(_inline_objects(task.options))
     of_task = find_corrections([item for _option, item in inline], node_name_of(params.node_name))

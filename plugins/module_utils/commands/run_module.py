@@ -172,6 +172,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     future_node = _future_node(options)
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
+    context.is_step = open_results is not None
     context.check_harm = partial(_refuse_harm, options, open_results is None)
     offer_last_rules(definition, options, context.node)
     effects: dict[str, Any] = {}

@@ -72,6 +72,8 @@ class RunContext:
         self.timer = PhaseTimer()
         #: Whether check mode computes the effects of a plan on traffic, which takes longer than the plan itself.
         self.with_traffic = True
+        #: True in a step of a role, whose verdict knows all nodes.
+        self.is_step = False
         #: False lets a real run raise ``WriteNeeded`` instead of changing the node.
         self.may_write = True
         #: Whether the plan has repairs that affect no packet. To an audit they are no drift, so it only warns.

@@ -79,6 +79,19 @@ def test_a_misspelled_name_gets_a_similar_one(site, tmp_path):
     assert "pod mail/smpt-0" in review and "A pod with a similar name is mail/smtp-0 on node1" in review
 
 
+def test_a_floating_ip_moves_to_a_pod_of_another_node_but_not_to_a_misspelled_one(site, tmp_path):
+    def run(name):
+        return fleet.run("site.yml", calico_nat_floating_ip_mappings=[{**MAPPING, "endpoint": name}])
+
+    site.start("mail/smtp-1", 2, 25)
+    fleet = site.fleet(tmp_path)
+    run(MAIL).ok()
+    run("mail/smpt-1").failed(f"nodenet_accept={FLOATING_IP}@", "A pod with a similar name is mail/smtp-1")
+    assert site.reached() == MAIL
+    run("mail/smtp-1").ok()
+    assert (site.reached(), site.holders(), site.source_of(MAIL)) == ("mail/smtp-1", [2], "192.0.2.11")
+
+
 def test_expectations_name_pods_without_an_export(site, tmp_path):
     site.start("billing/invoice-a", 2, 30)
     fleet = site.fleet(tmp_path, node_expect=[
