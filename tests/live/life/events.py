@@ -31,7 +31,8 @@ PRECONDITIONS = {
     "roll_back_handover": lambda node: node.is_up and not node.keeps_kube_proxy,
     "release_in_outage": lambda node: node.is_followed and not node.is_old,
     "start_kube_proxy": lambda node: node.is_up and not node.has_kube_proxy,
-    "stop_kube_proxy": lambda node: node.has_kube_proxy and not node.keeps_kube_proxy}
+    "stop_kube_proxy": lambda node: node.has_kube_proxy and not node.keeps_kube_proxy,
+    **dict.fromkeys(("reschedule", "cut_off", "flap", "new_mac"), lambda node: node.is_up)}
 
 
 def is_possible(model, step, host):
@@ -40,7 +41,7 @@ def is_possible(model, step, host):
 
 
 class Events:
-    """Each public method is a step, except ``api_outage``."""
+    """Each public method is a step, except ``api_outage`` and ``heal_unattended``."""
 
     def __init__(self, world):
         self._world, self._model, self._nodes, self._machines = world, world.model, world.model.nodes, world.machines
@@ -77,8 +78,20 @@ class Events:
         self._nodes[host] = NodeModel(is_member=False, is_up=False)
 
     def down(self, host):
+        pods = self._power_off(host)
+        self._start_pods(pods, next(iter(self._model.rules())))
+
+    def _power_off(self, host):
+        """Return the names of the node's pods."""
+        pods = self._world.addresses.end_pods_of(host)
         self._machines[host].shut_down()
         self._nodes[host].is_up = self._nodes[host].has_kube_proxy = False
+        return pods
+
+    def _start_pods(self, names, host):
+        for name in names:
+            self._world.addresses.pods.start(name, host)
+        self.heal_unattended([host] if names else [])
 
     def up(self, host):
         node = self._nodes[host]
@@ -90,8 +103,9 @@ class Events:
             self.start_kube_proxy(host)
 
     def reboot(self, host):
-        self.down(host)
+        pods = self._power_off(host)
         self.up(host)
+        self._start_pods(pods, host)
 
     def flush(self, host):
         node = self._nodes[host]
@@ -103,6 +117,13 @@ class Events:
     def heal(self, host):
         self._machines[host].system.exec("systemctl", "start", "nodenet-heal.service")
         self._nodes[host].restore()
+
+    def heal_unattended(self, hosts):
+        """Give those nodes their round of healing on which no service can do its work."""
+        for host in hosts:
+            node = self._nodes[host]
+            if node.stored.named and (node.is_flushed or node.follower == "stopped"):
+                self.heal(host)
 
     def follow(self, host):
         node = self._nodes[host]

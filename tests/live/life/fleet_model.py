@@ -168,7 +168,7 @@ class FleetModel:
             last = node.stored.objects if node.keeps_objects else self.export
             desired[host] = Rules.of(self.settings, host, self.objects if node.shares_objects else last)
             if self.null:
-                desired[host] = desired[host].taking(node.stored, [self.null])
+                desired[host] = desired[host].taking(node.stored, self._null_fields())
         return desired
 
     def lacks_input(self, host):
@@ -176,7 +176,10 @@ class FleetModel:
         node = self.nodes[host]
         had_dns = any(rules.objects and rules.objects.has_dns for rules in (node.rules, node.stored))
         loses_dns = had_dns and not self.desired([host])[host].objects.has_dns
-        return loses_dns or bool(self.null and getattr(node.stored, self.null))
+        return loses_dns or any(getattr(node.stored, name) for name in self._null_fields())
+
+    def _null_fields(self):
+        return {"": [], "floating": MODULES["floating_ip"]}.get(self.null, [self.null])
 
     def effect(self, host, rules, writes_services):
         """Return what a write does to a node. ``writes_services``: whether it changes the rules of Services."""

@@ -13,6 +13,7 @@ from collections import Counter
 from contextlib import ExitStack, nullcontext
 from pathlib import Path
 
+from live.life.address_events import AddressEvents
 from live.life.events import PRECONDITIONS, Events, is_possible
 from live.life.printed import PrintedCommands
 from live.life.procedures import Procedures
@@ -36,7 +37,8 @@ class Life:
             self._events = Events(self._world)
             self._windows = Windows(self._world, self._events)
             self._owners = (self._events, self._windows, Procedures(self._world, self._events, self._windows),
-                            PrintedCommands(self._world, self._windows), self)
+                            PrintedCommands(self._world, self._windows),
+                            AddressEvents(self._world, self._events, self._windows), self)
             for step in steps:
                 # A shortened life can lack the step that made this one possible.
                 if step.name not in PRECONDITIONS or is_possible(self._world.model, step.name, step.arguments["host"]):
@@ -93,15 +95,19 @@ class Life:
         world.check()
 
     def begin(self, mode="iptables", dataplane="iptables", current_endpoints=False, upgrade=False, absent=(),
-              followed=(), proxied=(), kept=(), way="apply"):
+              followed=(), proxied=(), kept=(), way="apply", addresses="", localnet=False):
         """Give the nodes their first rules and followers.
 
         ``upgrade``: with the previous release. ``proxied``: these nodes get their rules from kube-proxy instead.
         ``kept``: these keep kube-proxy, and the first write stores its options beside it.
+        ``addresses``: as in ``Settings``. ``localnet``: the nodes have the sysctl that kube-proxy sets by default.
         """
         world, model = self._world, self._world.model
         model.settings.is_switched = mode == "nftables"
         world.controller.variables.update(calico_nat_dataplane=dataplane, nodenet_current_endpoints=current_endpoints)
+        model.settings.addresses = "" if upgrade else addresses
+        for machine in world.machines.values():
+            machine.network.exec("sysctl", "-qw", f"net.ipv4.conf.all.route_localnet={localnet:d}")
         for host in absent:
             self._events.leave(host)
         world.controller.commit = PREVIOUS_RELEASE if upgrade else self._commit
@@ -116,7 +122,7 @@ class Life:
             world.run("metal.nodenet.follow", f"--limit={','.join(followed)}").ok()
         for host in followed:
             model.nodes[host].follower, model.nodes[host].is_old = "running", upgrade
-        world.controller.commit = self._commit
+        world.controller.commit, model.settings.addresses = self._commit, addresses
 
 
 def live(commit, steps, seed=None):

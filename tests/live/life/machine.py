@@ -17,6 +17,7 @@ from live.life.traffic_model import NUMBERED_PODS
 from support.fakes.balancer import balancer
 from support.fakes.cluster_api import HOST, PORT
 from support.fakes.foreign import FOREIGN
+from support.harness.fleet import TOP
 from support.harness.follower import ask
 from support.harness.systemd_machine import SITE, systemd_machine
 from support.harness.waiting import wait_until
@@ -25,6 +26,9 @@ from support.networks.window_network import ALL_PODS
 FOLLOWER = "nodenet-follow.service"
 _FIREWALL = FOREIGN.replace("DROP [0:0]", "ACCEPT [0:0]")
 _TABLE = "table inet firewall { chain input { type filter hook input priority 5; tcp dport 23 drop; }; }"
+#: What else the kernel loses with its power.
+_FORGET = """ipset destroy; conntrack -F; ip neigh flush proxy
+for version in 4 6; do ip -$version route flush table all type unicast dev lo scope link; done; true"""
 
 
 class LifeMachine:
@@ -47,11 +51,14 @@ class LifeMachine:
         shutil.rmtree(disk := self._folder / f"{self.name}.disk", ignore_errors=True)
         for path in ("var/lib", "etc/systemd/system/service.d"):
             (disk / path).mkdir(parents=True)
+        shutil.copy(TOP / "tests/support/fakes/systemd_pod.sh", disk / "var/lib")
         (disk / "etc/systemd/system/service.d/site.conf").write_text(f"[Service]\nEnvironment=PYTHONPATH={SITE}\n")
 
     def boot(self):
         self.flush()
         self.system = self._power.enter_context(systemd_machine(self.name, self.network, self._folder))
+        # The kubelet creates it when it starts.
+        self.system.exec("mkdir", "-p", "/var/log/pods")
         self.variables = self.system.host_variables()
 
     def shut_down(self):
@@ -62,7 +69,7 @@ class LifeMachine:
         chains = " ".join(f"chain {hook} {{ type filter hook {hook} priority -300; meta l4proto tcp drop; }};"
                           for hook in ("prerouting", "output"))
         self.network.exec("nft", f"table inet off {{ {chains} }}")
-        self.network.exec("ipset", "destroy")
+        self.network.exec("sh", "-c", _FORGET)
         (self._folder / f"enter-{self.name}").write_text("#!/bin/sh\necho No route to host >&2; exit 255\n")
 
     def flush(self):

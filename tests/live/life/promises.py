@@ -20,7 +20,10 @@ PROMISES = {
     7: "a second run changes nothing, and the rules of another program are never touched",
     8: "after each run, a follower still follows, unless a rollback has warned that it does not",
     9: "no run changes the rules of a running kube-proxy",
-    10: "a result offers an undo only if there is something to undo, and each printed command works as typed"}
+    10: "a result offers an undo only if there is something to undo, and each printed command works as typed",
+    11: "at most one machine answers for an address, and no other pod has it",
+    12: "an entry that a node has is in effect for its pod and all clients, and the router's entry leads there",
+    13: "reviews and audits name each address that is not in effect, and complain about no other"}
 #: A follower pauses for up to 30 seconds after a failure.
 _SECONDS = 60
 

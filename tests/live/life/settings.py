@@ -8,6 +8,7 @@ from __future__ import annotations
 import copy
 from dataclasses import dataclass, field
 
+from live.life import entries
 from support.generators.random_windows import BALANCER_RANGES, POOLS, Inventory
 from support.networks.window_network import ALL_NODES, ALL_PODS
 
@@ -26,6 +27,8 @@ class Settings(Inventory):
     endpoints = (None, *ALL_PODS)
 
     allowed: list = field(default_factory=LIMITS[0].copy)
+    #: The ports of the floating IPs in ``entries.py``: ``all`` or ``some``. Empty if the inventory has no such entries.
+    addresses: str = ""
 
     def __post_init__(self):
         self.services["shop"]["local"] = True
@@ -35,14 +38,16 @@ class Settings(Inventory):
     def mode(self):
         return "nftables" if self.is_switched else "iptables"
 
-    def variables(self, host):
+    def variables(self, host, endpoint=entries.MAIL):
         options = self.options(host)
         return {"node_name": host, "kube_nat_mode": self.mode, "kube_nat_nodeport_addresses": self.node_ports,
                 "kube_nat_allowed_external_ips": self.allowed,
                 "kube_nat_detect_local": options["kube_nat_chains"]["detect_local"],
                 "calico_nat_masq_pools": options["calico_masq"]["pools"],
                 "calico_nat_masq_interface_filter": self.interface or "eth+",
-                "calico_nat_floating_ip_mappings": options["floating_ip"]["mappings"],
+                "calico_nat_floating_ip_mappings": [*options["floating_ip"]["mappings"],
+                                                    *entries.mappings(self.addresses, endpoint)],
+                **({"node_egress": entries.egress_entries(host)} if self.addresses else {}),
                 "calico_nat_service_loop_block_cidrs": sorted(self.ranges),
                 "calico_nat_service_loop_block_action": self.action}
 

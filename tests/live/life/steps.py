@@ -10,6 +10,7 @@ import shlex
 from contextlib import suppress
 from typing import NamedTuple
 
+from live.life.address_events import MOVE_FAULTS, PODS
 from live.life.events import PRECONDITIONS, is_possible
 from live.life.settings import NULLABLE
 from live.life.windows import FAULTS
@@ -57,7 +58,8 @@ def first_step(chance):
         "current_endpoints": chance.random() < 0.4, "upgrade": chance.random() < 0.25, "absent": absent,
         "followed": [host for host in ALL_NODES if host not in absent and chance.random() < 0.4],
         "proxied": proxied, "kept": [host for host in kept if host not in absent],
-        "way": chance.choice(["role", "apply", "guarded"])})
+        "way": chance.choice(["role", "apply", "guarded"]), "addresses": chance.choice(["all", "some"]),
+        "localnet": chance.random() < 0.6})
 
 
 def next_step(chance, model, windows, last):
@@ -69,6 +71,10 @@ def next_step(chance, model, windows, last):
     arguments = {}
     if name in hosts:
         arguments = {"host": chance.choice(hosts[name])}
+        if name == "reschedule":
+            arguments.update(pod=chance.choice(["mail", *PODS]), reuse=chance.random() < 0.5)
+    elif name == "move_address":
+        arguments = {"fault": chance.choice(["", *MOVE_FAULTS]), "victim": chance.choice(["old", "new"])}
     elif name == "edit":
         arguments = _edit(chance, model, windows)
     elif name == "null":
@@ -89,13 +95,16 @@ def printed_step(chance, number):
 def _weights(model, windows, last):
     weights = {**dict.fromkeys(PRECONDITIONS, 2), "leave": 1, "join": 8, "up": 16, "let_in": 4, "lock_out": 4,
                "stop_kube_proxy": 12, "heal": 6, "edit": 16, "review": 4, "write": 12, "rollback": 3, "verify": 2,
-               "repair": 8, "null": 3, "other_controller": 1}
+               "repair": 8, "null": 3, "other_controller": 1,
+               "reschedule": 12, "cut_off": 4, "flap": 4, "new_mac": 4, "intruder": 3, "strict_filter": 3,
+               "move_address": 8}
     if last.name in ("begin", "start_kube_proxy"):
         weights.update(roll_back_handover=16)
     elif last.name in ("follow", "roll_back_handover"):
         weights.update(release_in_outage=24)
     if model.null:
-        weights.update(null=0, verify=0, roll_back_handover=0, release_in_outage=0, repair=0,
+        weights.update(null=0, verify=0, roll_back_handover=0, release_in_outage=0, repair=0, intruder=0,
+                       strict_filter=0, move_address=0,
                        value_returns=4 if last.name == "null" else 40)
     if last.name in ("edit", "join", "null", "down", "stop_kube_proxy", "other_controller"):
         weights.update(edit=4, review=8 if windows.last_review else 40, write=30)

@@ -61,12 +61,16 @@ class Rules(NamedTuple):
     floating: dict = {}
     ranges: set = set()
     action: str = ""
+    #: Whether it has the floating IPs of ``entries.py``, and the egress entries.
+    named: bool = False
+    egress: bool = False
 
     @classmethod
     def of(cls, settings, host, objects):
         floating = {address: pod for address, (owner, pod) in settings.floating.items() if owner == host}
         return cls(objects, *copy.deepcopy((settings.mode, settings.node_ports, settings.allowed, settings.pools,
-                                            settings.interface or "eth+", floating, settings.ranges, settings.action)))
+                                            settings.interface or "eth+", floating, settings.ranges, settings.action)),
+                   named=bool(settings.addresses), egress=bool(settings.addresses))
 
     def taking(self, other, fields):
         return self._replace(**{name: getattr(other, name) for name in fields})
@@ -74,7 +78,7 @@ class Rules(NamedTuple):
 
 #: The fields of ``Rules`` that each module writes.
 MODULES = {"kube_nat_chains": ("objects", "mode", "node_ports", "allowed"), "calico_masq": ("pools", "interface"),
-           "floating_ip": ("floating",), "service_loop_block": ("ranges", "action")}
+           "floating_ip": ("floating", "named"), "service_loop_block": ("ranges", "action"), "egress_nat": ("egress",)}
 
 
 def is_in(address, networks):

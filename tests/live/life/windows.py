@@ -152,6 +152,7 @@ class Windows:
         if run.code and self._may_fail(change):
             return
         demand(report, 2, "the review has failed without a report")
+        self._world.addresses.check_review(hosts, self._world.addresses.check(), run, report)
         subjects = sorted({harm["subject"] for harm in report["verdict"]["harms"]} - {""})
         printed = re.findall(r"accept it with: -e nodenet_accept=([\w./:@+,-]+)", run.flat)
         exact = ",".join(report["verdict"].get("accept", ()))

@@ -14,6 +14,7 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from live.life import traffic_model
+from live.life.addresses import Addresses
 from live.life.cluster import LifeCluster
 from live.life.controller import SYNC_PERIOD, LifeController
 from live.life.fleet_model import FleetModel
@@ -70,6 +71,7 @@ class World:
         for host in ALL_NODES:
             self.cluster.add_node(host)
         self.network.route(self.model.settings.routes())
+        self.addresses = Addresses(stack, self.model, self.network, self.machines)
         #: Whether pods move while a playbook runs.
         self.is_rolling = False
         #: The highest number of a pod that each connection through a followed node has reached.
@@ -240,6 +242,7 @@ class World:
     def check(self):
         """Make the checks that follow each step."""
         self.check_connections()
+        self.addresses.check()
         for host, rules in self.model.rules().items():
             node, machine = self.model.nodes[host], self.machines[host]
             demand(machine.foreign_rules() == machine.firewall, 7, f"the firewall of {host} has changed")
@@ -272,12 +275,15 @@ class World:
             return ""
         return "its objects are old" if node.rules.objects != desired.objects else "its options are old"
 
-    def audit(self, hosts):
+    def audit(self, hosts, address_faults=None, by_host=None):
+        """``address_faults``: those that the test has caused."""
+        address_faults = address_faults or self.addresses.check()
         self.cluster.export(self.controller.folder / "now.json")
         (self.controller.folder / "reports/verify.json").unlink(missing_ok=True)
         self.run("metal.nodenet.verify", f"--limit={','.join(hosts)}", "-e",
-                 "node_cluster=now.json nodenet_recheck_delay=0")
+                 "node_cluster=now.json nodenet_recheck_delay=0", by_host=by_host)
         report = self.controller.report("verify.json")
+        self.addresses.check_audit(hosts, address_faults, report)
         for host in hosts:
             node, verdict = self.model.nodes[host], report["nodes"][host]["verdict"]
             codes = [finding["code"] for finding in report["findings"]

@@ -5,9 +5,9 @@
 # Starts or ends a routed pod on a test machine with systemd, as the kubelet and a runtime would. A start prints the name
 # of its network namespace.
 #
-#   systemd_pod.sh cache NAMESPACE NAME ADDRESS   only the cache of the CNI has its name, and it has no process
-#   systemd_pod.sh logs NAMESPACE NAME ADDRESS    only the kubelet's directory has it, and the cgroup of a process
-#   systemd_pod.sh end NAMESPACE NAME             the files stay
+#   systemd_pod.sh cache NAMESPACE NAME IPV4 [IPV6]   only the cache of the CNI has its name, and it has no process
+#   systemd_pod.sh logs NAMESPACE NAME IPV4 [IPV6]    only the kubelet's directory has it, and the cgroup of a process
+#   systemd_pod.sh end NAMESPACE NAME                 the files stay
 set -eu
 namespace=$2 name=$3
 uid=$(cat /proc/sys/kernel/random/uuid)
@@ -20,7 +20,7 @@ if [ "$1" = end ]; then
     exec ip netns del "$sandbox"
 fi
 
-address=$4 sandbox=cni-$uid
+address=$4 ipv6=${5:-} sandbox=cni-$uid
 echo "$sandbox"
 mkdir -p /var/log/pods
 [ "$1" != logs ] || mkdir -m 750 "/var/log/pods/${namespace}_${name}_$uid"
@@ -29,12 +29,16 @@ netns add $sandbox
 link add $link address ee:ee:ee:ee:ee:ee up type veth peer name eth0 netns $sandbox
 link set $link alias $sandbox
 route add $address dev $link
+${ipv6:+route add $ipv6 dev $link}
 END
 ip -n "$sandbox" -batch - <<END
 link set eth0 up
 address add $address dev eth0
 route add default via 169.254.1.1 dev eth0 onlink
 neighbour add 169.254.1.1 lladdr ee:ee:ee:ee:ee:ee dev eth0
+${ipv6:+address add $ipv6 dev eth0 nodad
+route add default via fe80::1 dev eth0
+neighbour add fe80::1 lladdr ee:ee:ee:ee:ee:ee dev eth0}
 END
 if [ "$1" = logs ]; then
     # Like the pause container, it does not belong to root.
@@ -42,9 +46,11 @@ if [ "$1" = logs ]; then
         --property="NetworkNamespacePath=/run/netns/$sandbox" /usr/bin/env sleep 3600
 fi
 umask 077
+ips='{"address": "'$address'/32"}'
+[ -z "$ipv6" ] || ips=$ips', {"address": "'$ipv6'/128"}'
 mkdir -p /var/lib/cni/results
 cat >"/var/lib/cni/results/test-$sandbox-eth0" <<END
 {"kind": "cniCacheV1", "containerId": "$sandbox", "ifName": "eth0", "networkName": "test",
  "cniArgs": [["K8S_POD_NAMESPACE", "$namespace"], ["K8S_POD_NAME", "$name"], ["K8S_POD_UID", "$uid"]],
- "result": {"interfaces": [{"name": "eth0", "sandbox": "/run/netns/$sandbox"}], "ips": [{"address": "$address/32"}]}}
+ "result": {"interfaces": [{"name": "eth0", "sandbox": "/run/netns/$sandbox"}], "ips": [$ips]}}
 END
