@@ -136,7 +136,7 @@ class AddressEvents:
         self._events.heal_unattended([old, new])
         addresses.endpoint = SPARE if new in confirmed else MAIL
         if confirmed == [new]:
-            # docs/runbook.md, "The guard": the old node has its rules back, and the operator must finish or undo the run.
+            # docs/runbook.md, "The guard": the old node has its rules back, until the run is repeated or undone.
             addresses.check_holder()
             self._check_reports([old, new], dict.fromkeys(FLOATING.values(), ("two nodes have it",)), by_host)
         else:
