@@ -19,7 +19,7 @@ from ...module_utils.cluster.lenient import list_or_empty
 from ...module_utils.expectations.expectation import Expectation
 from ...module_utils.expectations.layout import is_within, valid_networks
 from ...module_utils.messages import short_repr
-from ..change.judge.gate import BY_CAUSE, REFUSING, keeps_default
+from ..change.judge.gate import BY_CAUSE, REFUSING, REPLACING
 from ..common.cluster.host_nodes import NodeIndex
 from ..common.selection.destinations import Destination
 from ..common.selection.same_machines import machines_in, same_machine_warnings
@@ -80,7 +80,7 @@ class Node:
         lists = [(name, _as_list(value(variables, name))) for variables in (self.variables, *of_plays)
                  for name in REFUSING if value(variables, name) is not None]
         effects = sorted({str(effect).strip() for _name, effects in lists for effect in effects})
-        return [*effects, BY_CAUSE] if keeps_default(dict(lists)) else effects
+        return effects if REPLACING in dict(lists) else [*effects, BY_CAUSE]
 
     def address(self, version: int) -> str | None:
         """Return the first address of a family."""

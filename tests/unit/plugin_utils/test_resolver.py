@@ -125,7 +125,8 @@ def test_a_typo_on_a_later_host_stops_the_plan(name):
 
 def test_the_role_warns_about_a_null_gate(warnings):
     check_in_role(play(None, {"node_refuse": None}))
-    assert [text.partition(",")[0] for text in warnings] == ["node_refuse is null"]
+    # An empty list would switch the default off, so the warning must not advise it.
+    assert warnings == ["node_refuse is null, so it counts as not set. Give it a value, or remove it"]
 
 
 @pytest.mark.parametrize("name", [name for name in VARIABLES if name.endswith("_refuse")])

@@ -123,6 +123,14 @@ def test_the_refusals_of_a_module_add_to_those_of_all_modules():
     assert (gate.refused_by(KUBE), gate.refused_by(MASQ)) == (["rejected", "endpoints"], ["rejected"])
 
 
+@pytest.mark.parametrize("value", [[], False, None])
+@pytest.mark.parametrize("name", ["nodenet_refuse", "kube_nat_refuse", "calico_nat_refuse"])
+def test_only_node_refuse_switches_the_default_off(name, value):
+    assert Gate.of(variables({name: value}).with_defaults()) == Gate.of(variables({}).with_defaults())
+    assert Gate.of(variables({name: value}).with_defaults()).is_default
+    assert not Gate.of(variables({name: value, "node_refuse": []}).with_defaults()).is_default
+
+
 def test_a_module_leaves_to_the_verdict_what_the_gate_refuses(monkeypatch):
     monkeypatch.setattr(steps, "module_defaults", lambda *_arguments: {})
     given = variables({"node_calico_nat": True, "node_refuse": ["rejected"], "nodenet_refuse": ["dropped"],

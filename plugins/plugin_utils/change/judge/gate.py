@@ -17,6 +17,8 @@ from ...common.variables.resolver import resolve
 from ...common.variables.settings import KUBE_PROXY, Variables, role_variables
 
 REFUSING = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
+#: It replaces the default. The others only add, so an empty one lifts nothing.
+REPLACING = "node_refuse"
 #: Stands among the refused effects of a module for the default: the cause of a harm decides. See ``cause.py``.
 BY_CAUSE = "by cause"
 _ACCEPTING = ("nodenet_accept", "node_accept")
@@ -41,7 +43,7 @@ class Gate(NamedTuple):
         for module in MODULE_ORDER:
             names = ("nodenet_refuse", "node_refuse", role_variables(module)["refuse"])
             by_module[module] = list(dict.fromkeys([*of_all, *_items(variables, names)]))
-            if keeps_default({name: resolve(variables, name) for name in _given(variables, names)}):
+            if not _is_given(variables, REPLACING):
                 by_module[module].append(BY_CAUSE)
         return cls.of_modules(by_module, _items(variables, _ACCEPTING))
 
@@ -76,14 +78,8 @@ class Gate(NamedTuple):
         return {REFUSED_EFFECTS: list(self.refused_by(module)), ACCEPTED: list(self.accepted)}
 
 
-def keeps_default(given: Mapping[str, Sequence[str]]) -> bool:
-    """Return whether the lists that a user has set add to the default. ``node_refuse`` or an empty one replaces it."""
-    return "node_refuse" not in given and all(given.values())
-
-
-def _given(variables: Variables, names: Iterable[str]) -> list[str]:
-    return [name for name in names
-            if variables.read(name) is not None and not is_role_default(name, variables.raw[name])]
+def _is_given(variables: Variables, name: str) -> bool:
+    return variables.read(name) is not None and not is_role_default(name, variables.raw[name])
 
 
 def _items(variables: Variables, names: Iterable[str]) -> list[str]:

@@ -72,6 +72,8 @@ def blank_warning(name: str, value: Any) -> str:
         return f"{start}. Give it a value, or remove it" if value is not None and name in PLAYBOOK_VARIABLES else ""
     if variable.default is not None:
         return f"{start}, and has its default: {json.dumps(variable.default)}. Give it a value, or remove it"
+    if name.endswith("_refuse"):
+        return f"{start}. Give it a value, or remove it"
     off = "false" if variable.type == "path" else "[]"
     return f"{start}, and this run lacks the check that it asks for. If you mean that, set it to {off}"
 
