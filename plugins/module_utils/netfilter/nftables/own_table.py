@@ -72,10 +72,9 @@ def announced_in(table: NftTable | None) -> list[str]:
 
 
 def as_compared(table: NftTable | None) -> NftTable:
-    """Return a table without the drop for announced egress addresses. No machine may have one, so it loses nothing."""
-    whole = table or EMPTY_TABLE
-    return whole._replace(chains={name: chain for name, chain in whole.chains.items()
-                                  if name != _ANNOUNCING[EGRESS_MODULE][1]})
+    """Return a table without the drops for announced addresses. No machine may have one, so they lose nothing."""
+    whole, dropping = table or EMPTY_TABLE, {chain for _set, chain in _ANNOUNCING.values()}
+    return whole._replace(chains={name: chain for name, chain in whole.chains.items() if name not in dropping})
 
 
 def with_announced(part: NftTable | None, module: str, family: str, addresses: Collection[str]) -> NftTable | None:

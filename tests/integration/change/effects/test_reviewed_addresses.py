@@ -168,6 +168,12 @@ def test_the_untracked_port_of_a_tunnel_takes_no_effect_away(reviews, port, mapp
     assert (effect["state"] == "in_effect") == (port == 4789), effect
 
 
+def test_an_announced_address_loses_no_untracked_packets(reviews):
+    reviews.site.node.iptables("-t", "raw", "-A", "PREROUTING", "-p", "udp", "--dport", "4789", "-j", "NOTRACK")
+    plan = reviews.plan(mappings=[{**MAPPING, "announce": True}])
+    assert not judged(plan).verdict.harms, summary(plan)[0]
+
+
 def test_to_restore_the_table_is_no_loss(reviews):
     lists = {"pools": POOLS, "mappings": [COMPLETE], "entries": [PARTNER, KEEP]}
     reviews.write(**lists)
