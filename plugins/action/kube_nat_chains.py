@@ -14,6 +14,7 @@ from ..module_utils.commands.internal_options import packed
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.look.connection import server_of
+from ..plugin_utils.change.role.earlier_tasks import EarlierTasks
 from ..plugin_utils.change.role.loop_items import loop_options
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
@@ -38,13 +39,21 @@ class ActionModule(ActionBase):
             host, module = str(variables.raw["inventory_hostname"]), self._task.action.rpartition(".")[2]
             if module in MODULE_ORDER:
                 options = self.with_defaults_of_task(module, options, variables)
-            writes = not self._task.check_mode and (options.values.get("state") or "present") in ("present", "absent")
+            changes_rules = (options.values.get("state") or "present") in ("present", "absent")
+            writes = changes_rules and not self._task.check_mode
             if writes:
                 stop_in_later_play(host, self._task)
+            # With --check, a task stands for its write. With its own check_mode, it only asks.
+            is_reviewed = changes_rules and variables.raw["ansible_check_mode"] and not options.values.get("saves")
+            earlier = EarlierTasks(self._task.delegate_to or host, module, options.values)
+            if writes or is_reviewed:
+                earlier.check()
             self.choose_connection(variables, task_vars)
             result = self.run_module(options, task_vars or {})
             if writes:
                 note_own_task(host, module, result)
+            if (writes or is_reviewed) and not result.get("failed"):
+                earlier.add_this_task()
             return result
 
         return run_task(self._task, variables, run_module)

@@ -90,9 +90,12 @@ EXAMPLES = r"""
         to: [198.51.100.128/25]
         address: keep
 
-- name: Give a network of pods an address for all that is outside the cluster
+- name: Also give a network of pods an address for all that is outside the cluster. A task has the whole list
   metal.nodenet.egress_nat:
     entries:
+      - from: billing/*
+        to: [198.51.100.10/32]
+        address: 192.0.2.50
       - from: 10.244.8.0/24
         address: "{{ egress_address }}"
         announce: true

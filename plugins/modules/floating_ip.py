@@ -156,6 +156,7 @@ EXAMPLES = r"""
         announce: true
         outgoing: true
         ports: [25, 587]
+    exclusive: false
 
 - name: Read the floating IPs from the annotations of pods
   metal.nodenet.floating_ip:

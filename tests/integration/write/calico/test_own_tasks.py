@@ -155,6 +155,23 @@ def test_a_loop_that_adds_no_entries_replaces_the_list(host, tmp_path, options):
 
 
 @pytest.mark.play
+@pytest.mark.parametrize("options", [[], ["--check"]])
+def test_a_task_does_not_silently_replace_all_entries_of_an_earlier_one(host, tmp_path, options):
+    def ranges(*numbers, keywords=None, **more):
+        cidrs = [f"10.{number}.0.0/16" for number in numbers]
+        return task("service_loop_block", keywords={"ignore_errors": True, **(keywords or {})}, cidrs=cidrs, **more)
+
+    tasks = [ranges(1), ranges(2), ranges(2, exclusive=False), ranges(3), ranges(2, 3), ranges(4, exclusive=True),
+             ranges(4, exclusive=False, state="absent"), ranges(5)]
+    if not options:
+        tasks.append(ranges(6, keywords={"check_mode": True}))
+    run = run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": host}, *options).ok()
+    assert run.count("ignored") == {"node1": 2} and "has written: 10.1.0.0/16, 10.2.0.0/16." in run.flat
+    assert "Set exclusive: false to keep them, or exclusive: true to replace them" in run.flat
+    assert options or blocked(host) == ["10.5.0.0/16"]
+
+
+@pytest.mark.play
 def test_a_loop_over_services_fails_before_it_removes_any(host, tmp_path):
     services = [service("one", clusterIP="10.96.0.1"), service("two", clusterIP="10.96.0.2")]
     host.module(services=services, endpoint_slices=[])

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import gzip
 import json
+from contextlib import closing
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -22,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     service_loop_block,
 )
 from support.drivers.calico import remove_link_local_addresses
+from support.fakes.kubelet import Kubelet
 from support.harness import playbooks
 from support.harness.node import Node
 from support.harness.playbooks import PlaybookRun, failure, run_plays
@@ -107,7 +109,7 @@ FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.
 def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: ModuleType, changes: int,
                                       shown: str) -> None:
     if page is egress_nat:
-        nft_node.exec("ip", "-batch", "-", text="addr add 192.0.2.50/24 dev eth0\naddr add 192.0.2.51/24 dev eth0")
+        nft_node.ip("addr", "add", "192.0.2.50/24", "dev", "eth0")
     remove_link_local_addresses(nft_node)
     (tmp_path / "files").mkdir()
     for name, content in FILES.items():
@@ -118,7 +120,14 @@ def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: Modu
             # An audit needs rules of that version on the node.
             tasks.append({key: example[key] for key in example if key.startswith("metal.nodenet.")})
         tasks.append({**example, "vars": {"egress_address": "192.0.2.51"}})
-    done = play(nft_node, tmp_path, tasks)
+    with closing(Kubelet(nft_node)) as kubelet:
+        if page in (floating_ip, egress_nat):
+            # A node shows its pods, and the rule of its CNI shows their network.
+            for name, address in (("default/web-1", "10.244.1.5"), ("mail/smtp-0", "10.244.1.6")):
+                kubelet.start(name, address)
+            nft_node.iptables("-t", "nat", "-A", "POSTROUTING", "-s", "10.244.0.0/16", "!", "-d", "10.244.0.0/16",
+                              "-m", "comment", "--comment", "flanneld masq", "-j", "MASQUERADE")
+        done = play(nft_node, tmp_path, tasks)
     assert changed(done) == changes, done.stdout
     assert shown in done.stdout
     remaining = "".join(nft_node.saves().values())
