@@ -5,13 +5,12 @@
 
 With ``node_calico_nat: true``, a Calico module without a list and a cluster file is left out if the node has none of
 its entries. Otherwise, and for a null, a variable may have been lost, which is an error. Without a switch, such a
-module has no step, and the node keeps what an earlier run has stored.
+module has no step. The run then stops if the node has stored entries of it, because their variable was deleted.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -57,20 +56,33 @@ def result_without_input(definition: _Definition, params: dict[str, Any]) -> dic
     return {**result, "failed": True} if has_failed else result
 
 
-def unmanaged_warnings(modules: Sequence[str], path: str) -> list[str]:
-    """Return a warning for each of these modules without a step whose rules healing keeps. ``path``: ``state_dir``."""
+def check_unmanaged(modules: Sequence[str], path: str, is_removal: bool) -> list[str]:
+    """Return the warnings about these modules without a step. ``path``: ``state_dir``.
+
+    Raises ``NetfilterError`` if the node keeps entries of one, unless the run only removes other rules.
+    """
+    state_dir = StateDir(path)
+    stored = [module for module in modules if has_configuration(state_dir, module)]
+    lists = [f"{_LISTS[module]}: []" for module in stored if module in _LISTS and _keeps_entries(module, state_dir)]
     warnings = []
-    # The steps report an invalid directory.
-    with suppress(NetfilterError):
-        state_dir = StateDir(path)
-        for module in (module for module in modules if has_configuration(state_dir, module)):
-            if module in _LISTS and _has_stored_entries(module, state_dir, is_guarded=False):
-                warnings.append(f"this node keeps its entries of {module}, but this run does not compare them. If you "
-                                f"have deleted {_LISTS[module]} to remove them, set {_LISTS[module]}: []")
-            elif module == SERVICE_MODULE and not is_followed_node(state_dir):
-                warnings.append("this node keeps the Services of an earlier run, but this run has no cluster, so it "
-                                "does not update their endpoints. Set node_cluster")
+    if lists:
+        text = ("this node keeps entries of an earlier run for which this run has no variable. To remove them, set "
+                f"{' and '.join(lists)}")
+        if not is_removal:
+            raise NetfilterError(f"{text}. To keep them, set their list again. Nothing was written")
+        warnings.append(text)
+    if SERVICE_MODULE in stored and not is_followed_node(state_dir):
+        warnings.append("this node keeps the Services of an earlier run, but this run has no cluster, so it does not "
+                        "update their endpoints. Set node_cluster")
     return warnings
+
+
+def _keeps_entries(module: str, state_dir: StateDir) -> bool:
+    """Only the rules show whether a stored export has any."""
+    stored, definition = last_configuration(state_dir, module), definition_of(module)
+    if lists := _stored_lists(module, stored.params or {}):
+        return any(lists)
+    return module in _ENTRY_CHAINS and _has_rules(definition, stored.options_for_rerun(definition.options))
 
 
 def _leave_out(definition: _Definition, params: dict[str, Any]) -> dict[str, Any]:
@@ -87,8 +99,12 @@ def _has_stored_entries(module: str, state_dir: StateDir, is_guarded: bool) -> b
     stored = last_configuration(state_dir, module, is_guarded).params
     if stored is None:
         return False
-    lists = [stored[name] for name in definition_of(module).options.inline_inputs() if stored.get(name) is not None]
+    lists = _stored_lists(module, stored)
     return not lists or any(lists)
+
+
+def _stored_lists(module: str, stored: Mapping[str, Any]) -> list[Any]:
+    return [stored[name] for name in definition_of(module).options.inline_inputs() if stored.get(name) is not None]
 
 
 def _has_rules(definition: _Definition, task: ModuleOptions) -> bool:

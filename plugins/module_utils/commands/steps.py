@@ -30,14 +30,14 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
 from ..reconcile.context import WriteNeeded
 from ..reconcile.node_harm import HARMS
-from ..reconcile.owner import is_followed_node
+from ..reconcile.owner import SERVICE_MODULE, is_followed_node
 from ..reconcile.result import edits_in, traffic_of_module
 from ..reconcile.writer_change import KEPT_BY_PROXY
 from ..runtime_files import machine_identity
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
 from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, PlannedRun, planned_rules
-from .missing_input import has_no_input, result_without_input, unmanaged_warnings
+from .missing_input import check_unmanaged, has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .noted_runs import note_run, read_noted_runs
 from .pod_service import follow_pods_if_needed
@@ -65,6 +65,9 @@ def main() -> None:
     selection = module.params["selection"]
     if selection and _is_kept_by_proxy(steps, selection):
         exit_with(module, lambda: {"changed": False, KEPT_BY_PROXY: True})
+    unmanaged, is_refused = outcome_of(partial(_check_unmanaged, steps, selection), {})
+    if is_refused:
+        module.fail_json(**unmanaged)
     remembering = _update_stored(steps)
     if module.params["writes"]:
         run.write(steps, module.params["plans"] or {}, module.params["own_trials"], module.params["note"])
@@ -73,7 +76,8 @@ def main() -> None:
         run.find_cut_bridges(steps)
     if not (module.check_mode or run.checked):
         _follow_pods(steps, run.results)
-    _warn_about_unmanaged(selection, run.results)
+    if unmanaged[WARNINGS]:
+        next(iter(run.results.values())).setdefault(WARNINGS, []).extend(unmanaged[WARNINGS])
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
@@ -111,9 +115,11 @@ def _is_kept_by_proxy(steps: Sequence[_Step], selection: Mapping[str, Any]) -> b
     return False
 
 
-def _warn_about_unmanaged(selection: Mapping[str, Any] | None, results: Mapping[str, _Result]) -> None:
-    if selection and (warnings := unmanaged_warnings(selection["without_input"], selection["state_dir"])):
-        next(iter(results.values())).setdefault(WARNINGS, []).extend(warnings)
+def _check_unmanaged(steps: Sequence[_Step], selection: Mapping[str, Any] | None) -> _Result:
+    if not (selection and selection["without_input"]):
+        return {WARNINGS: []}
+    states = {step["options"].get("state") for step in steps if step["module"] in MODULE_ORDER}
+    return {WARNINGS: check_unmanaged(selection["without_input"], selection["state_dir"], states == {"absent"})}
 
 
 def _follow_pods(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:
@@ -219,18 +225,22 @@ class _StepsRun:
             return [printable(f"whether the pools, floating IPs and blocked ranges are in effect is unknown: {error}")]
 
     def built_in_trials(self, steps: Sequence[_Step], request: Mapping[str, Any]) -> str:
-        """Return the result of ``find_built_in`` for a node with changes. A removal is meant to end connections."""
+        """Return the result of ``find_built_in`` for a node with changes. Without Services, they must end."""
         runs = {step["module"]: self._options(step) for step in steps if step["module"] in MODULE_ORDER}
         edits = edits_in(self.results)
         prepares = any(self.results.get(stage, {}).get("changed") for stage in (BEFORE_RULES, AFTER_RULES))
         if not (edits or prepares) or any(self.results.get(name, _FAILED).get("failed") for name in runs):
             return ""
-        if any(runs[name].get("state") == "absent" for name in edits):
+        removing = {name for name in edits if runs[name].get("state") == "absent"}
+        if SERVICE_MODULE in removing or all(options.get("state") == "absent" for options in runs.values()):
             return ""
         from .trials import find_built_in
-        with suppress(NetfilterError):
+        try:
             return find_built_in(runs, request)
-        return ""
+        except NetfilterError as error:
+            self.results[next(iter(runs))].setdefault(WARNINGS, []).append(
+                printable(f"this write cannot try the connections of pods to the API server and to DNS: {error}"))
+            return ""
 
     def find_cut_bridges(self, steps: Sequence[_Step]) -> None:
         """Add what the sysctls of the run do to bridges to the result of the step that sets them."""

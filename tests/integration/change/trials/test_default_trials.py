@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expecta
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import as_json, from_json
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials import clients
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.modules import service_loop_block
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import VerdictNotes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.batch import SenderKind, SenderTrials
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.built_in import selected_entries
@@ -45,13 +46,13 @@ def by_default(site, expect=(), **variables):
     site.set(list(expect), is_demanded=False, **variables)
 
 
-def found(site, **options):
+def found(site, *other_steps, **options):
     """Return the order with the built-in connections from a look at node1."""
     path = site.fleet.write("next.json", {"kind": "List", "items": site.objects()})
     options = {"cluster": [str(path)], "remote_src": True, "node_name": "node1", "masquerade_all": True,
                "state_dir": str(site.fleet.state_dir("node1")), **site.options["kube_nat_chains"], **options}
     result = site.hosts["node1"].run_module(steps, {
-        "steps": [{"name": "kube_nat_chains", "module": "kube_nat_chains", "options": options}],
+        "steps": [{"name": "kube_nat_chains", "module": "kube_nat_chains", "options": options}, *other_steps],
         "outlook": {"compares_all": False, "expectations": None, "effects": None, "is_pinned": False,
                     "built_in": {"node_names": ["node1"], "pools": []}}})
     assert not result["step_results"]["kube_nat_chains"].get("failed"), result
@@ -67,6 +68,13 @@ def tried(site, order):
     return SenderTrials(SenderKind.WRITER, "node1", from_json(result["order"]), ["before"])
 
 
+def test_the_removal_of_another_module_keeps_the_built_in_connections(site):
+    options = {"cidrs": ["198.18.0.0/24"], "state_dir": str(site.fleet.state_dir("node1"))}
+    assert site.hosts["node1"].module(module=service_loop_block, **options)["changed"]
+    removal = {"name": "service_loop_block", "module": "service_loop_block", "options": {**options, "state": "absent"}}
+    assert services_in(found(site, removal).entries) == [API, DNS]
+
+
 def test_a_look_finds_only_what_a_write_could_break(site):
     order = found(site)
     assert services_in(order.entries) == [API, DNS]
@@ -74,6 +82,9 @@ def test_a_look_finds_only_what_a_write_could_break(site):
     assert [trial.has_worked for trial in sender.order.trials] == [True] * 4 and not summarise_trials([sender])
     own = [read_expectation("entry", {"from": "pods", "to": API})]
     assert services_in(selected_entries(order.entries, own, VerdictNotes())) == [DNS]
+    for port, rest in (("9153", [API, DNS]), ("metrics", [API, DNS]), ("53", [API])):
+        own = [read_expectation("entry", {"from": "pods", "to": f"{DNS}:{port}"})]
+        assert services_in(selected_entries(order.entries, own, VerdictNotes())) == rest
     assert services_in(selected_entries(order.entries, [], VerdictNotes(accepted_services=[DNS]))) == [API]
     assert not found(site, masquerade_all=False) and not found(site, state="absent")
     site.services[DNS].endpoints = site.services[API].endpoints = []

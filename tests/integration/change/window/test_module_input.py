@@ -109,12 +109,27 @@ def test_lack_of_input_deletes_nothing(stack: ExitStack, tmp_path: Path) -> None
     before = site.fleet.saves()
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
     without_cluster(site, calico_nat_masq_pools=None, node_egress=[])
-    text = site.write().ok().flat
-    assert "set calico_nat_masq_pools: []" in text and "keeps the Services of an earlier run" in text
+    site.write().failed("To remove them, set calico_nat_masq_pools: []")
+    without_cluster(site, node_calico_nat=False, node_egress=[])
+    assert "keeps the Services of an earlier run" in site.write().ok().flat
     assert site.fleet.saves() == before
     # Only kube-proxy is a reason to forget Services.
     assert ["kube_nat_chains" in stored(site, host) for host in HOSTS] == [False, True]
     assert all("calico_masq" in stored(site, host) for host in HOSTS)
+    assert not site.write().ok().changed()
+
+
+def test_deleted_variables_stop_a_run_until_their_lists_are_empty(stack: ExitStack, tmp_path: Path) -> None:
+    site = Site(stack, tmp_path, "role")
+    # The export has no entries for the other two modules of Calico.
+    site.set({"node1": {"node_egress": ENTRIES["node_egress"]}}, **POOLS, node_calico_nat=True)
+    site.write().ok()
+    without_cluster(site)
+    site.review().failed("set calico_nat_masq_pools: [] and node_egress: []. To keep")
+    site.write("--skip-tags=calico_nat").ok()
+    without_cluster(site, calico_nat_masq_pools=[], node_egress=[], calico_nat_masq_allow_empty=True)
+    site.write(nodenet_accept="*").ok()
+    without_cluster(site)
     assert not site.write().ok().changed()
 
 

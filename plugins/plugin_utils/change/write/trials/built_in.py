@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from .....module_utils.expectations.expectation import PODS, Expectation
+from .....module_utils.expectations.expectation import PODS, Expectation, ExpectedTarget
 from .....module_utils.expectations.trials.records import EntryTargets, ExpectedTrial
 from ....common.report.host_ranges import compact_hosts
 from ....common.report.values import first_of
@@ -21,9 +21,19 @@ def selected_entries(found: Sequence[EntryTargets], own: Sequence[Expectation],
     """Return the entries without those whose loss is accepted, and those that an entry of the user replaces."""
     accepted = {text for text, _label in notes.accepted_breaks}
     replacing = [entry.target for entry in own if entry.source == PODS or entry.text in accepted]
-    excluded = {*notes.accepted_services, *(target.name or target.address for target in replacing)}
-    return [entry for entry in found
-            if excluded.isdisjoint([entry.expectation.target.name, *(target.address for target in entry.targets)])]
+    return [entry for entry in found if entry.expectation.target.name not in notes.accepted_services
+            and not any(_covers(target, entry) for target in replacing)]
+
+
+def _covers(own: ExpectedTarget, built_in: EntryTargets) -> bool:
+    """Return whether a user's target is the Service or an address of a built-in entry, at the ports that it tries."""
+    addresses = {target.address for target in built_in.targets}
+    if (own.name or own.address) not in {built_in.expectation.target.name, *addresses}:
+        return False
+    if own.port:
+        return any(own.port == target.port for target in built_in.targets)
+    # Only the objects know the number of a named port. To try a connection twice does no harm.
+    return not own.port_name
 
 
 def built_in_trials(sender: SenderTrials) -> Iterator[tuple[str, ExpectedTrial]]:
