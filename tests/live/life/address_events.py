@@ -130,9 +130,9 @@ class AddressEvents:
         guards = self._run_move(by_host, fault, {"old": old, "new": new}[victim])
         confirmed = [host for host, guard in guards.items() if guard["outcome"] == "confirmed"]
         world.counts[f"planned move confirmed on {len(confirmed)} nodes"] += 1
+        demand(guards, 2, "the move was refused")
         demand(fault or len(confirmed) == 2, 2, f"a move without a fault is confirmed only on {confirmed}")
-        if guards:
-            model.arm({host: guard["run_id"] for host, guard in guards.items()})
+        model.arm({host: guard["run_id"] for host, guard in guards.items()})
         self._events.heal_unattended([old, new])
         addresses.endpoint = SPARE if new in confirmed else MAIL
         if confirmed == [new]:
