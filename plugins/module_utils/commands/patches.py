@@ -43,10 +43,13 @@ class ModuleHistory:
         #: The old objects would not give these values.
         self._configured = earlier_values(self.definition.options, {
             change["name"]: change["after"] for change in edits["options"] if "source" in change})
+        recorded, stored = recorded_params(module), last_configuration(StateDir(task.state_dir), module)
+        #: A role gives these only to a module with entries that need them, so they come and go with its list.
+        self._old_networks = {name: value for name, value in (recorded or stored.params or {}).items()
+                              if name == "pod_networks" and name not in self._old_options}
         self.new_objects = {**objects_of(task), "cluster": task.cluster}
         #: None if they are unknown.
-        self.old_objects = last_objects(task, recorded_params(module),
-                                        last_configuration(StateDir(task.state_dir), module))
+        self.old_objects = last_objects(task, recorded, stored)
         # No run edits the objects of the follower.
         has_same_list = (self.old_objects or {}).get("mappings") == self.new_objects.get("mappings")
         is_unedited = (edits["is_followed"] and has_same_list) or self.old_objects == objects_of(task)
@@ -73,7 +76,7 @@ class ModuleHistory:
             return
         params = {**final, **self._old_options}
         if self.old_objects and self.has_edited_objects:
-            params.update(_params_for(self.old_objects))
+            params.update(_params_for(self.old_objects), **self._old_networks)
         yield Patch(UNRECORDED if self.old_objects is None else DRIFT, (self.definition, params))
         for option in self._old_options:
             params = {**params, option: self._configured.get(option, final[option])}
