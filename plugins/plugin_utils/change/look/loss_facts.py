@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.felix.address_names import FLOATING_IPS
+from ....module_utils.pods.cluster_pods import ClusterPods
 from ....module_utils.reconcile.outlook_fields import FoundCauses, MissingService
 from ...common.cluster.listed_services import unlisted_services
 from ...common.cluster.reduce import ReducedFile
@@ -42,19 +43,28 @@ def add_export_facts(found: FoundCauses, settings: HostSettings, sent: _Sent, ou
         return
     missing, options = found["service_losses"]["missing"], sent[KUBE_PROXY]
     names = [*settings.node_names(KUBE_PROXY), *found["service_losses"]["own_nodes"]]
-    absent = {name: service["absent"] for name, service in missing.items()}
-    note_witness(settings.host, Witness(names, absent, "services" in found))
     is_inline = options.get("services") is not None or options.get("endpoint_slices") is not None
-    file = settings.export
+    file, reused = settings.export, set[str]()
     if missing and file and file.sha256 == options.get("cluster_sha256") and not is_inline:
+        reused = _reused(missing, noted_cluster_pods(file.sha256))
         found["unlisted_services"] = unlisted_services(file.sha256, missing)
-        found["unexported_endpoints"] = _unexported(missing, file)
+        found["unexported_endpoints"] = sorted(_unexported(missing, file) | reused)
+    absent = {name: sorted({*service["absent"], *reused.intersection(service["endpoints"])})
+              for name, service in missing.items()}
+    note_witness(settings.host, Witness(names, absent, "services" in found))
 
 
-def _unexported(missing: Mapping[str, MissingService], file: ReducedFile) -> list[str]:
+def _reused(missing: Mapping[str, MissingService], pods: ClusterPods) -> set[str]:
+    """Return the old endpoints whose address a Pod of another namespace has now. Their own must be exported."""
+    namespaces = {address: name.partition("/")[0] for address, name in pods.names_by_address().items()}
+    return {address for name, service in missing.items() for address in service["endpoints"]
+            if pods.has_all_in(own := name.partition("/")[0]) and namespaces.get(address, own) != own}
+
+
+def _unexported(missing: Mapping[str, MissingService], file: ReducedFile) -> set[str]:
     """Return the old endpoints whose Node has left the cluster, or that no Pod of an exported namespace has."""
     nodes, pods = ExportedPods.in_file(file).by_node, noted_cluster_pods(file.sha256)
     in_use = {*pods.nodes, *pods.node_names}
-    return sorted({address for name, service in missing.items() for address, node in service["endpoints"].items()
-                   if (node and nodes and node not in nodes)
-                   or (name.partition("/")[0] in pods.namespaces and address not in in_use)})
+    return {address for name, service in missing.items() for address, node in service["endpoints"].items()
+            if (node and nodes and node not in nodes)
+            or (name.partition("/")[0] in pods.namespaces and address not in in_use)}

@@ -23,7 +23,7 @@ from support.drivers.previews import previewed
 from support.fakes.cluster_api import TOKEN, api_server
 from support.harness.fleet import Fleet
 from support.harness.node import node
-from support.samples.builders import endpoint, endpoint_slice, service
+from support.samples.builders import endpoint, endpoint_slice, running_pod, service
 
 POD, OTHER_POD, FLOATING = "10.244.2.20", "10.244.1.10", "198.51.100.10"
 NODE_PORT = [{"name": "http", "port": 80, "protocol": "TCP", "nodePort": 30080}]
@@ -287,6 +287,15 @@ def test_an_export_with_pods_stands_in_for_a_node_that_the_run_leaves_out(site):
     fleet.role("node", "--check").failed("The input lacks default/web")
     fleet.role("node", "--check", node_refuse=[]).ok()
     fleet.role("node", "--check", "--limit=node1").ok()
+
+
+@pytest.mark.play
+@pytest.mark.parametrize("namespace", ["other", "default"])
+def test_a_pod_of_another_namespace_at_its_address_shows_that_an_endpoint_is_gone(site, namespace):
+    pods = [running_pod(f"{namespace}/new", "node2", POD), running_pod("default/other", "node1", OTHER_POD)]
+    fleet_of(site, WEB, node_cluster="cluster.json").role("node").ok()
+    run = fleet_of(site, pods, node_cluster="cluster.json").role("node", "--check")
+    assert ("The input lacks default/web" in run.flat) == bool(run.code) == (namespace == "default")
 
 
 @pytest.mark.play
