@@ -9,7 +9,18 @@ breaking_changes:
   - >-
     calico_masq, floating_ip, service_loop_block, egress_nat - A task fails if it would replace all entries that an
     earlier task of the same run has written. Set ``exclusive``, or for ``egress_nat`` ``refuse: []``.
+  - >-
+    Roles - More edits are losses, and need ``nodenet_accept``. These are an egress entry that takes connections from
+    another one, ``keep`` without ``to`` or for connections in use, ``outgoing`` with an address for which nobody
+    answers, and a floating IP with the address of another machine.
 bugfixes:
+  - >-
+    Roles - A deleted Service no longer stops a run if a Pod of another namespace has got the address of its endpoint.
+  - >-
+    Roles (review) - The removal of a floating IP with ``outgoing`` is no longer shown as drift, too.
+  - >-
+    floating_ip, egress_nat - Felix's rule for the port of VXLAN no longer makes an entry count as without effect, or
+    an announced address as a loss.
   - >-
     Roles - A write still tries the connections of pods to DNS and to the API server if it removes one of Calico's
     modules, or if an expectation names another port of that Service.

@@ -17,6 +17,7 @@ from ..agent.last_input import other_readable_params, recorded_params
 from ..cluster.lenient import mappings_among
 from ..cluster.node_addresses import added_addresses
 from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.rules.addresses import parse_address
 from ..node_state.check_mode import CheckModeState
 from ..node_state.parts.network import NETWORK
@@ -27,7 +28,7 @@ from ..reconcile.detection import detect_options
 from ..reconcile.result import RunResult
 from ..reconcile.run import run, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import ADDED_ADDRESSES, LAST_RULES
+from ..reconcile.traffic import ADDED_ADDRESSES, LAST_EGRESS, LAST_RULES
 from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
 
@@ -36,11 +37,23 @@ _TAKING_PORTS = ("kube_nat_chains", "floating_ip")
 
 
 def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions, node: NodeState) -> None:
-    """Let the comparisons on a node ask for these rules. They do so only if a process would lose a port."""
+    """Let the comparisons on a node ask for these rules if a process would lose a port, and for the egress entries."""
+    if definition.name == EGRESS_MODULE:
+        node.facts[LAST_EGRESS] = lru_cache(partial(_last_egress_entries, task, node))
     if definition.name in _TAKING_PORTS and node.is_live:
         node.facts.setdefault(LAST_RULES, {})[definition.name] = lru_cache(partial(_last_rules, definition, task))
         if not definition.has_services:
             node.facts[ADDED_ADDRESSES] = lru_cache(partial(_added_addresses, definition.name, task, node))
+
+
+def _last_egress_entries(task: ModuleOptions, node: NodeState) -> Mapping[str, str]:
+    """Return the address of each entry of the last run, in their order; none if they are unknown."""
+    from ..egress.entries import addresses_by_name, read_entries
+
+    with suppress(NetfilterError, ValueError):
+        last = recorded_params(EGRESS_MODULE) or last_configuration(StateDir(task.state_dir), EGRESS_MODULE).params
+        return addresses_by_name(read_entries((last or {}).get("entries") or (), []), task.families or node.families())
+    return {}
 
 
 def _added_addresses(module: str, task: ModuleOptions, node: NodeState) -> dict[str, bool]:

@@ -6,12 +6,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from ..agent.earlier_runs import last_configuration
-from ..agent.last_input import recorded_params
 from ..cluster.input import with_one_file
 from ..cluster.lenient import value_at
 from ..felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, POOLS
@@ -21,10 +18,9 @@ from ..felix.options import FloatingIPOptions
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
-from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.native_text import table_text
 from ..netfilter.nftables.model import NftTable
-from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
+from ..netfilter.nftables.own_table import EGRESS
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
@@ -32,9 +28,8 @@ from ..own_table.link_answers import LINK_ANSWERS
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.outlook_fields import OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
-from ..reconcile.traffic import ALL_DESTINATIONS, LISTED_EGRESS, RELEASED, with_surroundings
+from ..reconcile.traffic import ALL_DESTINATIONS, LAST_EGRESS, LISTED_EGRESS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
-from ..state_dir import StateDir
 from ..trace.compare.chosen_sources import SourceChoices
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange, TrafficEffects
@@ -69,7 +64,7 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     changing = [run for run in runs if not edits or run[0].name in edits]
     planned = plan_in_order(whole, runs, [definition.name for definition, _params in changing])
     is_joint = compares_all or len(planned) > 1
-    result = outlook_of(whole, whole.node, None, _last_egress_entries(runs, whole.node))
+    result = outlook_of(whole, whole.node, None, whole.node.facts.get(LAST_EGRESS, dict)())
     if changes := _compared_changes(whole, planned, is_joint, bool(edits)):
         _add_effects(result, whole, changes, changing, compares_all, is_joint, edits, None if is_joint else own_rows)
     entries: dict[str, Any] = {}
@@ -157,20 +152,6 @@ def _add_effects(result: OutlookFields, whole: WholeRun, changes: Sequence[Rules
         rows = list(described_rows()) if needs_use else []
         lost = [(row, content, change) for row, content, change in rows if content.needs_use]
         result["nodenet_causes"] = find_causes(whole, runs, edits, rows or described_rows(), lost)
-
-
-def _last_egress_entries(runs: Sequence[ModuleRun], node: NodeState) -> Mapping[str, str]:
-    """Return the address of each entry of the last run; none if they are unknown."""
-    if LISTED_EGRESS not in node.facts:
-        return {}
-    from ..egress.entries import addresses_by_name, read_entries
-
-    params = next(params for definition, params in runs if definition.name == EGRESS_MODULE)
-    with suppress(NetfilterError, ValueError):
-        last = recorded_params(EGRESS_MODULE) or last_configuration(StateDir(params["state_dir"]), EGRESS_MODULE).params
-        entries = read_entries((last or {}).get("entries") or (), [])
-        return addresses_by_name(entries, params["families"] or node.families())
-    return {}
 
 
 def _egress_entries(whole: JointChange, node: NodeState, last: Mapping[str, str] | None) -> list[dict[str, str]]:

@@ -43,6 +43,8 @@ RELEASED = "released floating IPs"
 ADDED_ADDRESSES = "added addresses"
 #: The fact of a node state that has the address of each egress entry of the run, by its name.
 LISTED_EGRESS = "egress entries"
+#: That of a function which returns the same for the last run.
+LAST_EGRESS = "last egress entries"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 #: The time limit for reading the tracked connections.
@@ -76,7 +78,8 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()),
                              other_tables=partial(other_tables, node, change.after),
                              tracked_hosts=partial(tracked_hosts, change.before) if node.is_live else None,
-                             egress_entries=node.facts.get(LISTED_EGRESS))
+                             egress_entries=node.facts.get(LISTED_EGRESS),
+                             last_egress_entries=node.facts.get(LAST_EGRESS))
     if changes_choices(change):
         change = _with_other_masquerading(change, node)
     if node.facts.get(HAS_PROPOSED_PODS):

@@ -9,10 +9,12 @@ from datetime import datetime, timezone
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.own_table.link_answers import LinkAnswer
+from ansible_collections.metal.nodenet.plugins.module_utils.own_table.mapping_keys import MappingKeys
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.announcements import (
     without_judged,
     without_later_hosts,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.cause import Cause
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
@@ -22,13 +24,13 @@ ADDRESS, OLD, PRINTER = "192.0.2.25", "02:00:00:00:00:11", "02:00:00:00:00:99"
 BEGINS = LinkAnswer(ADDRESS, "eth0", ["02:00:00:00:00:12"], announces=False, will_announce=True, others=[])
 LEAVES = LinkAnswer(ADDRESS, "eth0", [OLD], announces=True, will_announce=False, others=[])
 SILENT = BEGINS._replace(will_announce=False)
+RULES = {"floating_ips": {ADDRESS: "10.244.1.25"}}
 
 
-def host(name, answer, accepted=(), routes=()):
-    rules = {"floating_ips": {ADDRESS: "10.244.1.25"}}
-    outlook = {"before": rules, "after": rules, "addresses": [f"192.0.2.1{name[-1]}"], "routes": routes,
+def host(name, answer, accepted=(), routes=(), **fields):
+    outlook = {"before": RULES, "after": RULES, "addresses": [f"192.0.2.1{name[-1]}"], "routes": routes,
                "has_all_routes": True, "cluster_cidrs": [], "pods": {}, "uplink_addresses": [], "released": [],
-               "pod_names": {}, "link_answers": [list(answer)]}
+               "pod_names": {}, "link_answers": [list(answer)], **fields}
     module = module_result("floating_ip", {"changed": False, **Gate([], accepted).as_fields()},
                            datetime.now(timezone.utc))
     return HostChanges.of_modules(name, [module], outlook)
@@ -82,3 +84,23 @@ def test_an_address_for_which_nobody_will_answer_is_named_but_not_refused(hosts,
     fleet = judge_fleet(hosts)
     assert [entry.detail for entry in fleet.entries if entry.names == [ADDRESS]] == details
     assert not fleet.verdict.harms
+
+
+def causes(*hosts):
+    return [(harm.subject, harm.cause) for harm in judge_fleet(hosts).verdict.harms]
+
+
+def test_a_new_floating_ip_claims_the_address_of_a_machine_that_answers():
+    taken = SILENT._replace(others=[PRINTER])
+    assert causes(host("node1", taken, before={})) == [(ADDRESS, Cause.CLAIM)]
+    assert not causes(host("node1", taken))
+    # As with keepalived
+    assert not causes(host("node1", taken, before={}), host("node2", SILENT, before={}, addresses=[ADDRESS]))
+
+
+def test_a_new_source_for_which_nobody_answers_cuts_its_pod_off():
+    outgoing = {**RULES, "mapping_keys": {ADDRESS: MappingKeys(outgoing=True).to_text()}}
+    assert causes(host("node1", SILENT, after=outgoing)) == [(ADDRESS, Cause.EDIT)]
+    assert causes(host("node1", SILENT, before={}, after=outgoing)) == [(ADDRESS, Cause.EDIT)]
+    assert not causes(host("node1", SILENT, before=outgoing, after=outgoing))
+    assert not causes(host("node1", SILENT._replace(is_routed=True), after=outgoing))

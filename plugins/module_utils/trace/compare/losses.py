@@ -98,7 +98,7 @@ class Part(NamedTuple):
     failure: Failure
     #: Whether more of them fail than before.
     is_loss: bool
-    #: For ``OTHER_SOURCE``: the egress entry or the floating IP.
+    #: The egress entry or the floating IP, if they lose the source that it chooses, or fail because of it.
     entry: str = ""
 
 
@@ -128,6 +128,8 @@ class LossJudge:
         yield from (Part(*lost, Failure.OTHER_SOURCE, True, entry) for entry, lost in chosen.lost)
         for connections in chosen.others:
             yield from self._failing_among(connections, change, service)
+        for entry, connections in chosen.kept:
+            yield from (part._replace(entry=entry) for part in self._failing_among(connections, change, service))
 
     def _failing_among(self, connections: Connections, change: TrafficChange, service: str) -> Iterator[Part]:
         packets, is_frontend = change.who.packets, bool(service) or is_translated(change)

@@ -4,8 +4,12 @@
 """Judges the connections whose source an entry chooses, before or after a change.
 
 The operator has asked for that source. So it is no fault that the node lacks the address, or that a pod keeps its own.
-Connections are lost if their entry is removed, because their servers may admit only that source. They are not lost if
-their pod has left the entry, if the entry gets another address, or if a new one takes them.
+Connections are lost if their entry is removed, or if a new or moved entry takes them from one that stays, because their
+servers may admit only the old source. They are not lost if their pod has left the entry, if the entry gets another
+address, or if a new one replaces it.
+
+An entry that begins to keep the addresses of pods needs servers with routes to these. That is not taken for granted if
+it has all destinations, or connections that are in use: these are judged as if no entry had them.
 """
 
 from __future__ import annotations
@@ -14,10 +18,12 @@ from collections.abc import Sequence
 from functools import cached_property
 from typing import NamedTuple
 
+from ...netfilter.errors import NetfilterError
 from ...netfilter.nftables import own_table
-from ..model.ranges import intersect, only
+from ...netfilter.nftables.egress_rules import KEEP, entry_name
+from ..model.ranges import ANY, Ranges, intersect, only
 from ..model.values import address_range
-from .chosen_sources import Connections, SourceChoices, changes_choices
+from .chosen_sources import ChosenSource, Connections, SourceChoices, changes_choices
 from .claims import floating_ips_in
 from .traffic import RulesChange
 
@@ -31,6 +37,8 @@ class ChosenParts(NamedTuple):
     entries: Sequence[str] = ()
     #: Those that lose their entry, each with its name.
     lost: Sequence[tuple[str, Connections]] = ()
+    #: Those that begin to keep the address of their pod, and are judged like the ``others``, each with its entry.
+    kept: Sequence[tuple[str, Connections]] = ()
 
 
 class SourceChanges:
@@ -72,9 +80,41 @@ class SourceChanges:
             taken = [part for choice, part in new if choice.entry not in self.before.entries]
             # The rule for a pod that reaches its own floating IP also matches packets that never leave the pod.
             in_pod = [Connections(connections.sources, connections.sources)] if only(connections.sources) else []
+            had_entry = [part for _choice, part in old]
+            others = connections.without([*in_pod, *had_entry, *(part for _choice, part in new)])
+            kept = [(choice.entry, rest) for choice, part in new if (doubted := self._doubted(choice, part))
+                    for rest in doubted.without(had_entry)]
+            lost = [(choice.entry, rest) for choice, part in old if choice.entry in self._removed
+                    for rest in part.without(taken)]
+            lost += [(loser.entry, shared) for loser, had in old for winner, has in new
+                     if self._overtakes(winner, loser) and (shared := had.shared_with(has))]
             self._known[connections] = ChosenParts(
-                connections.without([*in_pod, *(part for _choice, part in (*old, *new))]),
-                [entry for entry in entries if entry in self._changed] or entries,
-                [(choice.entry, rest) for choice, part in old if choice.entry in self._removed
-                 for rest in part.without(taken)])
+                others, [entry for entry in entries if entry in self._changed] or entries, lost, kept)
         return self._known[connections]
+
+    def _overtakes(self, winner: ChosenSource, loser: ChosenSource) -> bool:
+        """Return whether an edit puts an egress entry before another one that stays. A new pod is no edit."""
+        listed, last = self._rules.egress_entries or (), self._rules.last_egress_entries
+        if last is None or winner.address == loser.address or not (winner.entry in listed and loser.entry in listed):
+            return False
+        places = {name: place for place, name in enumerate(last())}
+        return loser.entry in places and places.get(winner.entry, len(places)) > places[loser.entry] and (
+            any(choice.entry == loser.entry and choice.connections.shared_with(winner.connections)
+                for choice in self._after.all))
+
+    def _doubted(self, choice: ChosenSource, part: Connections) -> Connections | None:
+        """Return those connections of a rule whose servers may lack the routes that an edit demands of them."""
+        last = self._rules.last_egress_entries
+        if choice.address != KEEP or last is None or last().get(choice.entry) == KEEP:
+            return None
+        if choice.entry == entry_name(self._rules.before.family, choice.source_name, None):
+            return part
+        return part.shared_with(Connections(self._tracked, self._tracked))
+
+    @cached_property
+    def _tracked(self) -> Ranges:
+        """The pods and servers of the connections that the node forwards; all if they cannot be read."""
+        try:
+            return self._rules.tracked_hosts(ANY) if self._rules.tracked_hosts else ()
+        except NetfilterError:
+            return ANY

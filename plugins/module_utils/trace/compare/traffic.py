@@ -80,6 +80,8 @@ class RulesChange(NamedTuple):
     tracked_hosts: Callable[[Ranges], Ranges] | None = None
     #: The names of all egress entries after the change, also of those without pods. None if the run has no such list.
     egress_entries: Collection[str] | None = None
+    #: Returns the address of each entry of the last run, in their order. None if the run edits no list.
+    last_egress_entries: Callable[[], Mapping[str, str]] | None = None
 
 
 class _UnlistedChanges(TypedDict, total=False):

@@ -140,7 +140,9 @@ class _FleetAddresses:
                 is_routed = answer.is_routed or (floating.is_routed and not is_held)
                 state = EffectState.UNKNOWN if is_routed else EffectState.WITHOUT_EFFECT
                 reason = f"{answer.silence}. Set announce: true, unless all its clients have a route to the node"
-                yield MissingEffect(_floating_ip(answer.address, state, reason), EffectCause.UNANSWERED, host)
+                # Its pod has reached servers outside so far, and would get no replies.
+                is_lost = not is_routed and host in floating.with_new_source
+                yield MissingEffect(_floating_ip(answer.address, state, reason, is_lost), EffectCause.UNANSWERED, host)
 
     def without_replies(self) -> Iterator[MissingEffect]:
         """Yield the entries whose address another host has, too, or that a host announces on the wrong link."""

@@ -12,6 +12,7 @@ from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Any, NamedTuple
 
 from ....module_utils.felix.address_names import FLOATING_IPS, MAPPING_KEYS
+from ....module_utils.own_table.link_answers import LinkAnswer
 from ....module_utils.own_table.mapping_keys import MappingKeys
 from ....module_utils.trace.compare.losses import Failure
 from ....module_utils.trace.compare.surroundings import PodPlace
@@ -44,6 +45,10 @@ class _FleetIndex:
             for change in evidence.traffic.known_changes:
                 if change.floating_ip and not change.is_only_from_node:
                     self.changes[change.floating_ip][host].append(change)
+        self.link_answers: dict[str, dict[str, LinkAnswer]] = defaultdict(dict)
+        for host, evidence in hosts.items():
+            for answer in evidence.link_answers:
+                self.link_answers[answer.address][host] = answer
         #: The pod by address and host.
         self.before: dict[str, dict[str, str]] = defaultdict(dict)
         self.after: dict[str, dict[str, str]] = defaultdict(dict)
@@ -85,6 +90,12 @@ class FleetFloatingIP:
         return [host for host in {**self.before, **self.after}
                 if self._keys_in(self._outlooks[host].before) != self._keys_in(self._outlooks[host].after)
                 and "floating_ip" not in self._hosts[host].edits.with_same_lists]
+
+    @property
+    def with_new_source(self) -> list[str]:
+        """The hosts on which an edit makes it the source of its pod."""
+        return [host for host in self.with_other_keys if self._keys_in(self._outlooks[host].after).outgoing
+                and not self._keys_in(self._outlooks[host].before).outgoing]
 
     @cached_property
     def changed_keys(self) -> list[KeyChange]:
@@ -149,6 +160,21 @@ class FleetFloatingIP:
             return []
         return [host for host, outlook in self._outlooks.items()
                 if host not in self.after and self.address in outlook.addresses]
+
+    @property
+    def displaced_machines(self) -> dict[str, list[str]]:
+        """The MACs of the machines that answer for the address of a new mapping, by the hosts that have asked.
+
+        A host of the run can hold it for its clients, as with keepalived. An announcement has a check of its own.
+        """
+        if self.before or any(self.address in outlook.addresses for outlook in self._outlooks.values()):
+            return {}
+        answers = self._fleet.link_answers.get(self.address, {})
+        own = {mac for answer in answers.values() for mac in answer.own_macs}
+        return {host: macs for host, answer in answers.items()
+                if host in self.joined and not answer.will_announce and not answer.old_nodes
+                and "floating_ip" not in self._hosts[host].edits.with_same_lists
+                and (macs := [mac for mac in answer.others or () if mac not in own])}
 
     @property
     def unconfirmed_pods(self) -> list[str]:

@@ -306,6 +306,9 @@ def _of_floating_ip(floating: FleetFloatingIP, causes: Mapping[str, HostCauses])
     if nodes := floating.displaced_nodes:
         yield Harm(Risk.LOSS, floating.address, hosts=tuple(floating.joined), cause=Cause.CLAIM,
                    reason=f"connections to {compact_hosts(nodes)} at this address get to its pod instead")
+    for host, macs in floating.displaced_machines.items():
+        yield Harm(Risk.LOSS, floating.address, hosts=(host,), cause=Cause.CLAIM,
+                   reason=f"{', '.join(macs)} answers for this address, and connections to it get to its pod instead")
     yield from (Harm(Risk.LOSS, floating.address, reason=change.loss, hosts=tuple(floating.with_other_keys),
                      cause=Cause.EDIT, mapping_key=change.key) for change in floating.changed_keys if change.loss)
     for host in floating.losing_pod:

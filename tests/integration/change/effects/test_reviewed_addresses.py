@@ -89,6 +89,37 @@ def test_to_add_egress_entries_passes_and_to_remove_them_needs_their_names(tmp_p
         assert "refuse" in site.run(egress_nat, entries=[KEEP], refuse=["losses"])["msg"]
 
 
+ONE = {"from": "billing/one", "to": [V4.outside], "address": V4.node}
+
+
+@pytest.mark.parametrize(("old", "new", "loser"), [
+    ([ONE, PARTNER], [PARTNER, ONE], ONE), ([PARTNER], [ONE, PARTNER], PARTNER), ([PARTNER], [PARTNER, ONE], None),
+    ([PARTNER], [{**ONE, "address": SOURCE}, PARTNER], None)], ids=["swapped", "new before", "new after", "alike"])
+def test_an_edit_that_takes_connections_from_another_entry_is_refused(reviews, old, new, loser):
+    reviews.write(entries=old, pools=POOLS)
+    text, refused = summary(reviews.plan(entries=new, pools=POOLS))
+    assert refused == ({f"{loser['from']} (to {V4.outside})"} if loser else set()), text
+
+
+def test_a_new_pod_of_an_earlier_entry_takes_nothing_from_a_later_one(reviews):
+    entries = [PARTNER, {"from": V4.pool, "address": V4.node}]
+    reviews.write(entries=entries)
+    reviews.site.network.node.exec("nft", "flush chain ip nodenet egress; add rule ip nodenet egress "
+                                   f'ip saddr {V4.pool} snat to {V4.node} fully-random comment "{V4.pool}"')
+    text, refused = summary(reviews.plan(entries=entries))
+    assert not refused and "LOSS" not in text
+
+
+def test_to_keep_addresses_is_refused_for_all_destinations_and_for_connections_in_use(reviews):
+    def refused(**keys):
+        return summary(reviews.plan(pools=POOLS, entries=[{"from": "billing/*", "address": "keep", **keys}]))[1]
+
+    reviews.write(pools=POOLS)
+    assert refused() == {"billing/* (to the outside)"} and not refused(to=[V4.outside])
+    assert reviews.site.seen_as("one", V4.outside) == V4.node
+    assert refused(to=[V4.outside]) and not refused(to=[OFFICE])
+
+
 def test_pods_that_leave_an_entry_are_neither_a_loss_nor_drift(reviews):
     reviews.write(entries=[PARTNER])
     for pod in ("one", "two"):
@@ -116,7 +147,7 @@ def test_a_pool_keeps_its_effect_beside_entries_that_choose_other_sources(review
              "entries": [PARTNER, {"from": V4.pool, "address": "keep"}]}
     plan = reviews.plan(**lists)
     text, refused = summary(plan)
-    assert not refused and set(effects(plan).values()) == {"in_effect"}
+    assert refused == {f"{V4.pool} (to the outside)"} and set(effects(plan).values()) == {"in_effect"}
     assert "connections get through only to ports 25/tcp, 587/tcp, 53/udp" in text and "does not have" not in text
     reviews.write(**lists)
     assert not any(result["changed"] for result in reviews.write(**lists).values())
