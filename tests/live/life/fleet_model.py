@@ -81,8 +81,8 @@ class NodeModel:
     other_objects: Objects | None = None
     #: Whether its agent is that of the previous release.
     is_old: bool = False
-    #: The newest run that has armed a guard here.
-    last_run: int = 0
+    #: The runs that have armed a guard here.
+    runs: set = field(default_factory=set)
     undo: Undo | None = None
     #: The runs that cannot be undone here, because a later one has taken their place.
     displaced: set = field(default_factory=set)
@@ -212,7 +212,8 @@ class FleetModel:
         self.runs += 1
         self.last_command = self.runs
         for host, run_id in run_ids.items():
-            self.nodes[host].last_run = self.run_ids[run_id] = self.runs
+            self.run_ids[run_id] = self.runs
+            self.nodes[host].runs.add(self.runs)
 
     def pinned_state(self, host, may_move):
         """Return what a plan pins of a node besides its connections. ``may_move``: not the pod of its rules."""
@@ -226,7 +227,7 @@ class FleetModel:
         nodes = [self.nodes[host] for host in self.members]
         if not all(node.is_up for node in nodes):
             return []
-        newest = max(node.last_run for node in nodes) if self.last_command is None else self.last_command
+        newest = max(max(node.runs, default=0) for node in nodes) if self.last_command is None else self.last_command
         return [node for node in nodes if node.undo and node.undo.run == newest]
 
     def roll_back(self, node, is_named):

@@ -45,6 +45,10 @@ class PrintedCommands:
         if any(number in node.displaced for node in nodes.values()):
             demand(run.code and "the state before it is gone" in run.flat, 10, "a displaced run is not refused")
             return "was refused"
+        if number and nodes and not any(number in node.runs for node in nodes.values()):
+            # Its nodes were installed anew.
+            demand(not run.changed(), 10, "the undo of a run that no node has had changes one")
+            return "had no node left"
         undone = [host for host, node in nodes.items() if node.undo and node.undo.run == number]
         # Ansible fails if it cannot reach a host, or if the limit leaves none.
         demand(not run.code or not nodes or len(nodes) < len(hosts), 10, "the undo has failed")
