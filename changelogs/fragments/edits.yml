@@ -13,6 +13,9 @@ breaking_changes:
     Roles - More edits are losses, and need ``nodenet_accept``. These are an egress entry that takes connections from
     another one, ``keep`` without ``to`` or for connections in use, ``outgoing`` with an address for which nobody
     answers, and a floating IP with the address of another machine.
+  - >-
+    rollback - After a successful play with ``include_role``, the rollback undoes nothing without
+    ``nodenet_rollback_run``, and prints that command. Use ``roles`` or ``import_role`` to keep the plain rollback.
 bugfixes:
   - >-
     Roles - A deleted Service no longer stops a run if a Pod of another namespace has got the address of its endpoint.

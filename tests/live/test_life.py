@@ -15,7 +15,10 @@ from live.life.steps import parse
 from live.life.world import commands_in
 
 STEPS = """
-begin way=guarded 'followed=["node2"]'
+begin way=guarded 'followed=["node2"]' addresses=some localnet=true
+reschedule host=node2 pod=mail reuse=true
+flap host=node2
+cut_off host=node1
 edit 'node_ports=["192.0.2.0/24","2001:db8:1::/64"]'
 review way=role two_plays=true
 other_controller
@@ -28,6 +31,7 @@ flush host=node1
 heal host=node1
 reboot host=node1
 repair host=node3
+move_address fault=probe_fails victim=new
 """
 
 
@@ -42,7 +46,7 @@ def test_a_short_life(tmp_path):
     finally:
         print(log := (tmp_path / "steps").read_text())
     assert all(life.counts[f"write was {outcome}"] for outcome in ("failed", "written", "refused"))
-    assert list(map(str, parse(log))) == list(map(str, life.steps)) and len(life.steps) == 14
+    assert list(map(str, parse(log))) == list(map(str, life.steps)) and len(life.steps) == 18
 
 
 def test_a_shortened_life_keeps_only_the_steps_that_its_failure_needs():

@@ -59,6 +59,8 @@ class _PlaybookStart:
         if event == "v2_playbook_on_start":
             self._has_entered = False
             self._start(subject.get_plays())
+            if self._has_entered:
+                runs.note_early_entry()
         elif event == "v2_playbook_on_task_start":
             self._start_task(subject)
         elif event == "v2_playbook_on_stats" and self._early:

@@ -44,7 +44,8 @@ def run_to_undo(fleet: FleetRuns, folder: str, hosts: RollbackHosts, is_check: b
         return fleet.newest(hosts.unread)
     if not last.command:
         raise SelectionError(f"The last command is unknown, because {os.path.join(folder, LOG)} was damaged, or a "
-                             f"command could not write it.{fleet.describe_newest()}", fleet.newest_known())
+                             "command could not write it. A play with include_role writes it only once it has loaded "
+                             f"the role.{fleet.describe_newest()}", fleet.newest_known())
     if not last.runs:
         raise NothingWrittenError(_describe(last))
     selected = fleet.newest_of(list(last.runs))

@@ -41,7 +41,7 @@ from .armed_guards import console_lines, describe_guards, own_guards
 from .brief_end import MOST_LINES, brief_end, fitted
 from .earlier_runs import note_outcomes
 from .run_ids import new_run_id
-from .runs import enter_command, enter_failure, log_directory
+from .runs import enter_command, enter_failure, enter_success, log_directory
 from .saved.content import SavedResult, unfinished_hosts
 from .saved.earlier import with_earlier
 from .saved.files import folder_lock, last_result, remove_last_result, save_result
@@ -227,6 +227,8 @@ def _save_last(result: CommandResult, own: SavedResult) -> tuple[SavedResult, li
         return own, []
     if not own.complete and result.begin.command != ROLLBACK:
         enter_failure(folder, result.begin.command)
+    elif result.is_write and result.runs:
+        enter_success(folder)
     try:
         saved, path = save(result, own)
         if result.is_write:

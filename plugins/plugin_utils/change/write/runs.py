@@ -16,6 +16,7 @@ from ansible.errors import AnsibleError
 
 from ....module_utils.stored.format import StateError
 from ...common.files import REPORTS, once_per_run
+from ...common.host_notes import HostNotes
 from ...common.terminal import show_warning
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
@@ -23,7 +24,9 @@ from ..journal.entries import all_entries
 from ..journal.records import RunNamed
 from ..journal.result import ROLE, ROLLBACK
 from .run_ids import new_run_id
-from .saved.log import LoggedCommand, edited_log, has_log
+from .saved.log import UNKNOWN_COMMAND, LoggedCommand, edited_log, has_log
+
+_EARLY = HostNotes("early-entry")
 
 
 def controller_directory(variables: Variables) -> str:
@@ -90,6 +93,18 @@ def enter_failure(folder: str, command: str) -> None:
         own_id = _own_id(command)
         log.add(LoggedCommand(own_id, command, time.time()))
         log.commands.sort(key=lambda logged: logged.id == own_id)
+
+
+def note_early_entry() -> None:
+    """Note that the running command has entered itself before its first task."""
+    _EARLY.add("")
+
+
+def enter_success(folder: str) -> None:
+    """Note that the next command is unknown, if this one could have failed without an entry, as behind an include."""
+    if "" not in _EARLY:
+        with suppress(OSError, StateError), edited_log(folder) as log:
+            log.commands.append(UNKNOWN_COMMAND)
 
 
 def enter_run(folder: str, run_id: str, hosts: Collection[str]) -> None:

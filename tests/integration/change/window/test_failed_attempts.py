@@ -126,6 +126,23 @@ def test_a_play_that_fails_before_the_role_keeps_the_good_run_in_a_new_directory
 
 
 @pytest.mark.play
+@pytest.mark.parametrize("action", ["include_role", "import_role"])
+def test_a_job_that_fails_before_it_has_loaded_the_role_keeps_the_good_run(fleet, action):
+    fleet.write("cluster.json", cluster(["10.244.1.6"], services=2))
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False,
+                              "tasks": [{**FAIL, "when": "is_broken is defined"}, {action: {"name": ROLE}}]}])
+    fleet.run("site.yml").ok()
+    if action == "import_role":
+        assert fleet.playbook("rollback").ok().changed()
+        return
+    fleet.run("site.yml", is_broken=True).failed()
+    run = fleet.playbook("rollback").failed("include_role", "No node was changed")
+    assert "10.244.1.6" in str(fleet.saves())
+    fleet.playbook("rollback", nodenet_rollback_run=re.search(r"nodenet_rollback_run=([\w-]+)", run.stdout)[1]).ok()
+    assert "10.244.1.6" not in str(fleet.saves())
+
+
+@pytest.mark.play
 def test_a_command_without_changes_keeps_the_run_before_it(fleet):
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
     fleet.playbook("apply").ok()

@@ -34,7 +34,7 @@ class LoggedCommand(NamedTuple):
     """A command that may have written."""
 
     id: str
-    #: ``role``, or the name of a playbook. Empty for one or more commands whose entries are lost.
+    #: ``role``, or the name of a playbook. Empty for one or more commands whose entries may be missing.
     command: str
     #: Seconds since the epoch. Only messages use it.
     started: float = 0
@@ -53,7 +53,7 @@ class UndoneChange(NamedTuple):
     marks: Sequence[str]
 
 
-_LOST = LoggedCommand("", "")
+UNKNOWN_COMMAND = LoggedCommand("", "")
 
 
 @dataclass
@@ -104,7 +104,7 @@ def read_log(folder: str) -> CommandLog:
     has_lost_commands = is_aside or bool(log.problem)
     _load(log, Path(folder, _UNDONE), UNDONE_CHANGES, lambda _log, old: _add_changes(log, old["changes"]))
     if has_lost_commands:
-        log.commands.append(_LOST)
+        log.commands.append(UNKNOWN_COMMAND)
     return log
 
 
