@@ -12,8 +12,9 @@ from typing import Any, NamedTuple
 
 from live.life.controller import FIRST_HOST, PLAN
 from live.life.fleet_model import PROXY
+from live.life.promises import demand
 from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
-from live.life.world import NO_OPTIONS, demand, hosts_of, some
+from live.life.world import NO_OPTIONS, hosts_of, some
 from support.harness.waiting import wait_until
 from support.networks.window_network import FAR
 
@@ -151,6 +152,7 @@ class Windows:
         if run.code and self._may_fail(change):
             return
         demand(report, 2, "the review has failed without a report")
+        self._world.addresses.check_review(hosts, self._world.addresses.check(), run, report)
         subjects = sorted({harm["subject"] for harm in report["verdict"]["harms"]} - {""})
         printed = re.findall(r"accept it with: -e nodenet_accept=([\w./:@+,-]+)", run.flat)
         exact = ",".join(report["verdict"].get("accept", ()))

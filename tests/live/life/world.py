@@ -9,35 +9,22 @@ import json
 import re
 import resource
 import time
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from ipaddress import ip_address
 from typing import NamedTuple
 
 from live.life import traffic_model
+from live.life.addresses import Addresses
 from live.life.cluster import LifeCluster
 from live.life.controller import SYNC_PERIOD, LifeController
 from live.life.fleet_model import FleetModel
 from live.life.machine import LifeMachine
+from live.life.promises import BrokenPromise, demand, eventually
 from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, predict
 from support.generators.random_windows import SERVICES, node_port
 from support.networks.window_network import ALL_NODES, ALL_PODS, ON_ETH1, WindowNetwork, version_of
 
-#: A failure names one of these.
-PROMISES = {
-    0: "each node has the connections of the last settings that it was given",
-    1: "with the gate on, a write breaks only connections that a review has shown and that were accepted",
-    2: "no run is refused for a loss that would not happen",
-    3: "a refused run and its rollback change no connection, and another rollback restores the earlier ones",
-    4: "a forbidden client is admitted only after an edit that says so",
-    5: "a followed node never returns to an endpoint that it has left, and its health ports are true",
-    6: "verify is ok without a warning only if the rules are right and whatever updates them works",
-    7: "a second run changes nothing, and the rules of another program are never touched",
-    8: "after each run, a follower still follows, unless a rollback has warned that it does not",
-    9: "no run changes the rules of a running kube-proxy",
-    10: "a result offers an undo only if there is something to undo, and each printed command works as typed"}
 NO_OPTIONS = "nodenet-follow has no options"
-#: A follower pauses for up to 30 seconds after a failure.
-_SECONDS = 60
 _HEALTH_PORTS = [1000 + node_port(name, choice) for name in SERVICES for choice in (0, 1)]
 
 
@@ -48,17 +35,6 @@ class Printed(NamedTuple):
     #: The playbook and the options of that run.
     playbook: str
     options: tuple
-
-
-class BrokenPromise(AssertionError):
-    def __init__(self, number, evidence):
-        super().__init__(f"broken promise {number} ({PROMISES[number]}): {evidence}")
-        self.number = number
-
-
-def demand(condition, promise, evidence):
-    if not condition:
-        raise BrokenPromise(promise, evidence)
 
 
 def some(attempts):
@@ -84,16 +60,6 @@ def hosts_of(command, default):
     return limit[1].split(",") if limit else default
 
 
-def eventually(check):
-    """Repeat a check until it passes, because followers and the discovery of neighbours take a moment."""
-    start = time.monotonic()
-    while (waited := time.monotonic() - start) < _SECONDS:
-        with suppress(BrokenPromise):
-            return check()
-        time.sleep(0.3 + waited / 5)
-    return check()
-
-
 class World:
     def __init__(self, stack, folder, log, counts):
         # Each check has more than 1,024 connections at once.
@@ -105,6 +71,7 @@ class World:
         for host in ALL_NODES:
             self.cluster.add_node(host)
         self.network.route(self.model.settings.routes())
+        self.addresses = Addresses(stack, self.model, self.network, self.machines)
         #: Whether pods move while a playbook runs.
         self.is_rolling = False
         #: The highest number of a pod that each connection through a followed node has reached.
@@ -275,6 +242,7 @@ class World:
     def check(self):
         """Make the checks that follow each step."""
         self.check_connections()
+        self.addresses.check()
         for host, rules in self.model.rules().items():
             node, machine = self.model.nodes[host], self.machines[host]
             demand(machine.foreign_rules() == machine.firewall, 7, f"the firewall of {host} has changed")
@@ -307,12 +275,15 @@ class World:
             return ""
         return "its objects are old" if node.rules.objects != desired.objects else "its options are old"
 
-    def audit(self, hosts):
+    def audit(self, hosts, address_faults=None, by_host=None):
+        """``address_faults``: those that the test has caused."""
+        address_faults = address_faults or self.addresses.check()
         self.cluster.export(self.controller.folder / "now.json")
         (self.controller.folder / "reports/verify.json").unlink(missing_ok=True)
         self.run("metal.nodenet.verify", f"--limit={','.join(hosts)}", "-e",
-                 "node_cluster=now.json nodenet_recheck_delay=0")
+                 "node_cluster=now.json nodenet_recheck_delay=0", by_host=by_host)
         report = self.controller.report("verify.json")
+        self.addresses.check_audit(hosts, address_faults, report)
         for host in hosts:
             node, verdict = self.model.nodes[host], report["nodes"][host]["verdict"]
             codes = [finding["code"] for finding in report["findings"]
