@@ -31,6 +31,7 @@ from ..netfilter.nftables.own_table import (
     set_of_addresses,
     with_announced,
 )
+from ..netfilter.nftables.spelling import address_set
 from .floating_ip import FloatingIP
 from .mapping_keys import MappingKeys, PortRange, joined_ports
 
@@ -67,11 +68,15 @@ def _dnat_chains(ip: str, floating_ips: Sequence[FloatingIP]) -> dict[str, NftCh
 
 
 def _hairpin_rules(ip: str, floating_ips: Sequence[FloatingIP]) -> list[str]:
-    """Return one rule for each pod, which would not accept a packet from its own address. It uses the first address."""
-    sources: dict[str, str] = {}
+    """Return one rule for each pod, which would not accept a packet from its own address. It uses the first address.
+
+    The rule comes before those of kube-proxy and portmap, so it must leave their connections alone.
+    """
+    addresses: dict[str, list[str]] = {}
     for floating in floating_ips:
-        sources.setdefault(floating.internal.text, floating.external.text)
-    return [f"{ip} daddr {pod} {ip} saddr {pod} snat to {source}" for pod, source in sources.items()]
+        addresses.setdefault(floating.internal.text, []).append(floating.external.text)
+    return [f"{ip} daddr {pod} {ip} saddr {pod} ct original {ip} daddr {address_set(own)} snat to {own[0]}"
+            for pod, own in addresses.items()]
 
 
 def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> NftChain:

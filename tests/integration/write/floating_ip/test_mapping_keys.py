@@ -97,3 +97,12 @@ def test_a_pod_with_many_addresses_has_one_rule_for_connections_to_itself(nft_no
     many = [{"external": f"203.0.113.{number}", "internal": "10.244.1.5", "ports": [25]} for number in (3, 2, 4)]
     text = nft_node.module(module=floating_ip, mappings=many, state="rendered")["rendered"]["ipv4"]["nodenet"]
     assert [line.split()[-1] for line in text.splitlines() if "snat to" in line] == ["203.0.113.2"]
+
+
+def test_a_pod_with_ports_keeps_its_source_towards_its_own_service(site):
+    addresses = {"ipv4": ["192.0.2.25"], "ipv6": ["2001:db8::25", "2001:db8::27"]}
+    site.write(floating_ip, mappings=[{"external": address, "endpoint": f"shop/{FIRST_POD}", "ports": OPEN}
+                                      for family in addresses for address in addresses[family]])
+    for family, own in ADDRESSES.items():
+        assert site.seen_as(FIRST_POD, addresses[family][-1]) == addresses[family][0]
+        assert site.seen_as(FIRST_POD, own.cluster_ip) == own.ranges.gateway
