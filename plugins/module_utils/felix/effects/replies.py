@@ -4,8 +4,9 @@
 """Decides whether the replies to an address come back to its node. A rule that gives it to pods is not enough.
 
 The address is that of an egress entry, a floating IP with ``outgoing``, or ``nat_outgoing_address``. The router's table
-is unknown. Replies to an address in a subnet of the node are taken to arrive on the link of that subnet, and those to
-any other one on the link on which the request has left. So an address on ``lo`` with a route from the router is fine.
+is unknown. Replies to an address in a subnet of the node are taken to arrive on the link of that subnet, those to
+another announced one on the link that announces it, and all others on the link on which the request has left. So an
+address on ``lo`` with a route from the router is fine.
 
 For example, eth0 has the default route, and eth1 has 203.0.113.140/25. Routing comes before the translation, so a
 request with that source leaves on eth0. Its reply arrives on eth1, where a strict ``rp_filter`` drops it.
@@ -130,7 +131,8 @@ class Replies:
     def _stop(self, way: GradedWay, address: str) -> str:
         """Return on which link the replies arrive and what drops them there; an empty text if they can pass."""
         leaving = (way.branch.route or NO_ROUTE).interfaces
-        arriving = [name for name in self._links_of(address) if name != way.connection.link]
+        links = self._links_of(address) or [self._outside_subnets(address)]
+        arriving = [name for name in links if name not in ("", way.connection.link)]
         if not arriving or not set(arriving).isdisjoint(leaving):
             return ""
         stops = [self._stop_on(way, name) for name in arriving]

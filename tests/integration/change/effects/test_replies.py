@@ -117,6 +117,13 @@ def test_a_strict_rp_filter_drops_the_replies_on_a_second_link(nodes, options, a
     assert nodes.audit() == ""
 
 
+def test_replies_to_an_address_outside_the_subnets_arrive_on_the_link_that_announces_it(nodes):
+    nodes.first.add_interface("eth1", [f"{PUBLIC}/25"])
+    nodes.first.exec("sysctl", "-qw", "net.ipv4.conf.all.rp_filter=1")
+    is_refused, reasons = nodes.review(node1=egress("100.64.0.41", announce=True, to=["203.0.113.128/25"]))
+    assert is_refused and "to 100.64.0.41 arrive on eth0, and are dropped: rp_filter is 1 on eth0" in reasons
+
+
 @pytest.mark.slow
 def test_a_second_link_is_fine_if_the_requests_leave_on_it(nodes):
     nodes.first.add_interface("eth1", [f"{PUBLIC}/25"])
