@@ -132,7 +132,7 @@ def exported_pods(options: EgressOptions, objects: Sequence[Any]) -> dict[str, l
 
 def _build(options: EgressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
     pods = PodLookup(EGRESS_MODULE, context)
-    context.finish = pods.finish
+    context.finish, context.translating_module = pods.finish, EGRESS_MODULE
     if not options.has_desired_state:
         context.node.facts[LISTED_EGRESS] = {}
         return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, address_names=address_names)

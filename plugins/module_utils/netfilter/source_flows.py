@@ -40,6 +40,8 @@ class SourceRule(NamedTuple):
     takes_services: bool = False
     #: Whether it matches only on some links. A flow does not show its link.
     needs_link: bool = False
+    #: Whether its jump was missing or in another place, so that a rule of another program may have come first.
+    was_displaced: bool = False
 
     def matches(self, flow: FlowEnds) -> bool:
         """Return whether the first packet of a flow would match."""
@@ -77,10 +79,12 @@ class SourceChange(NamedTuple):
 
     before: SourceChains
     after: SourceChains
+    #: Those of ``after`` that belong to the module that writes.
+    written: tuple[SourceRule, ...] = ()
 
     def joined(self, other: SourceChange) -> SourceChange:
         """Return the change of two writes, of which one may restore in its dataplane what the other one removes."""
-        return SourceChange(self.before + other.before, self.after + other.after)
+        return SourceChange(self.before + other.before, self.after + other.after, self.written + other.written)
 
     def is_stale(self, flow: FlowEnds) -> bool:
         """Return whether a flow to another host must be deleted."""
@@ -90,7 +94,7 @@ class SourceChange(NamedTuple):
         if new.address != KEEP and flow.new_source == flow.source and not flow.is_answered:
             # It has begun while only a jump was missing.
             return True
-        if old and old.address == new.address:
+        if old and old.address == new.address and not old.was_displaced:
             return False
         if new.needs_link or (new.address == MASQUERADE and new.could_give(flow)):
             return _has_lost_address(old, flow)

@@ -85,6 +85,8 @@ class RunContext:
         self.cleaned_flows: Sequence[FlowSelector] = ()
         #: Selects the flows to which all plans together give another source. A module's ``build`` sets it.
         self.source_flows: Callable[[Sequence[DataplanePlan]], list[FlowSelector]] = lambda _plans: []
+        #: The module whose translations are noted for the case of a flush; usually empty. Its ``build`` sets it.
+        self.translating_module = ""
         #: Raises ``NetfilterError`` if a plan with changes must not be written. It is also called in check mode.
         self.check_harm: Callable[[RunPlan, RunContext], None] = lambda _plan, _context: None
         #: The module's part in the collection's own table, beside its main dataplane. A module's ``build`` can set it.

@@ -27,6 +27,7 @@ from .flow_cleanup import (
     reported_selectors,
     start_cleanup,
 )
+from .last_translations import LastTranslations
 from .owner import PROXY_CHOICE, ProgramSearch, owner_of
 from .result import OTHER_PROGRAM, RunResult, describe_flows
 from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
@@ -51,7 +52,10 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
     with timer.phase("plan"):
         if plan and options.expect_plan is not None:
             _check_hash(plan.summary().sha256, options.expect_plan)
-        stale = _stale_flows(plan, source_flows) if context.node.is_live else []
+        # An audit need not have the input of the last write.
+        has_own_input = context.node.is_live and not context.only_compares
+        last = LastTranslations(context.translating_module if has_own_input else "", options.families)
+        planned, stale = _stale_flows(plan, source_flows, last) if context.node.is_live else ([], [])
     with timer.phase("flows"):
         # This also ensures, before anything is written, that the flows of this node can be read.
         flows = _flows_before_write(plan, stale, context)
@@ -85,6 +89,8 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
     if plan:
         context.check_harm(plan, context)
     if not writes:
+        if last and not options.check_mode:
+            last.replace(planned)
         return summarize()
     before_write()
     start_cleanup(stale)
@@ -93,6 +99,7 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
         after_write(result)
     with timer.phase("flows"):
         deleted = _delete_stale_flows(stale, context.cleaned_flows)
+        last.replace(planned)
     return result if context.counts_flows_first else result._replace(flow_count=deleted)
 
 
@@ -151,16 +158,22 @@ def _check_hash(found: str, expected: str) -> None:
                              "written. Plan again and review the difference.")
 
 
-def _stale_flows(plan: RunPlan, source_flows: Callable[[], Sequence[FlowSelector]]) -> list[FlowSelector]:
-    """Select the flows that the changes make stale, and those that earlier runs have not deleted yet."""
+def _stale_flows(plan: RunPlan, source_flows: Callable[[], Sequence[FlowSelector]],
+                 last: LastTranslations) -> tuple[list[FlowSelector], list[FlowSelector]]:
+    """Return all selectors of the plan, and those that the run needs.
+
+    These select the flows that the changes make stale, and those that earlier runs have not deleted yet.
+    """
     recorded = recorded_selectors()
-    if not plan and not recorded:
-        return []
-    selectors = plan.stale_flows()
+    if not (plan or recorded or last):
+        return [], []
+    planned = [*plan.stale_flows(), *source_flows()]
+    ended = last.stale_flows(planned)
     if plan:
-        return merge_selectors(recorded, selectors, source_flows())
+        return planned, merge_selectors(recorded, ended, planned)
     frontends = set(map(frontend, recorded))
-    return merge_selectors(recorded, (selector for selector in selectors if frontend(selector) in frontends))
+    return planned, merge_selectors(recorded, ended, (
+        selector for selector in planned if frontend(selector) in frontends))
 
 
 def _delete_stale_flows(selectors: Sequence[FlowSelector], cleaned: Sequence[FlowSelector]) -> int:

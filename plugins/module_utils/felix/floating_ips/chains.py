@@ -12,7 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.conntrack import FlowSelector, moved_floating_ip
 from ...netfilter.model import IPV4, DesiredState, Tables
 from ...netfilter.nftables.model import NftChain, NftTable
 from ...netfilter.rules.addresses import BITS
@@ -95,9 +95,7 @@ def stale_table_flows(family: str, before: NftTable, after: NftTable) -> list[Fl
 def stale_flows_between(before: Iterable[str], after: Iterable[str], family: str) -> list[FlowSelector]:
     """Return the same selectors for the rules of ``cali-fip-dnat`` before and after a change."""
     old, new = mappings_in(before), mappings_in(after)
-    selectors = [FlowSelector(family, frozenset({external}), 0,
-                              frozenset({(new[external], 0)} if external in new else ()),
-                              f"floating IP {external}", f"it led to {internal}")
+    selectors = [moved_floating_ip(family, external, internal, new.get(external))
                  for external, internal in sorted(old.items()) if new.get(external) != internal]
     return selectors + [
         FlowSelector(family, frozenset({external}), 0, frozenset({(internal, 0)}), f"floating IP {external}",

@@ -73,6 +73,8 @@ def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, cont
     warnings: list[str] = []
     pods = PodLookup(FLOATING_IP_MODULE, context)
     context.finish, endpoints = pods.finish, options.objects
+    if options.conntrack_cleanup:
+        context.translating_module = FLOATING_IP_MODULE
     cluster = None if options.has_inline_data else ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects

@@ -59,7 +59,7 @@ def pool_flows(node: NodeState, family: str, before: _Rules, after: _Rules) -> l
     except NetfilterError:
         # Any flow could belong to an entry. The pools must be written all the same.
         return []
-    return [wrong_sources(family, "pods of the pools", SourceChange((*entries, before), (*entries, after)))]
+    return [wrong_sources(family, "pods of the pools", SourceChange((*entries, before), (*entries, after), after))]
 
 
 def planned_flows(node: NodeState, plans: Iterable[DataplanePlan]) -> list[FlowSelector]:
@@ -74,5 +74,13 @@ def _sides(plan: DataplanePlan) -> Iterator[tuple[str, _Rules, _Rules]]:
         return
     for change in cast("IptablesPlan", plan).changes:
         state = change.state
-        yield (state.desired.family, in_iptables(state.current.dump.tables, state.sets),
+        is_moved = _jumps(state.current.dump.tables) != _jumps(change.tables_after)
+        before = in_iptables(state.current.dump.tables, state.sets)
+        yield (state.desired.family, tuple(rule._replace(was_displaced=is_moved) for rule in before),
                in_iptables(change.tables_after, {desired.name: desired for desired in state.desired.sets}))
+
+
+def _jumps(tables: Tables) -> list[Sequence[str]]:
+    """Return the chains through which packets come to the rule of the pools."""
+    chains = tables["nat"].chains if "nat" in tables else {}
+    return [tuple(chains.get(name, ())) for name in ("POSTROUTING", names.POSTROUTING)]

@@ -68,7 +68,7 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
         all_hosts = [*hosts, *external] if family == IPV4 else hosts
         return desired_rules(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
-    context.source_flows = partial(planned_flows, context.node)
+    context.source_flows, context.translating_module = partial(planned_flows, context.node), "calico_masq"
     return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
 
 

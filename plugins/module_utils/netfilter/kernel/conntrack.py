@@ -78,6 +78,12 @@ class FlowSelector(NamedTuple):
         return "udp" if self.port or self.untranslated else "any"
 
 
+def moved_floating_ip(family: str, external: str, old_pod: str, new_pod: str | None) -> FlowSelector:
+    """Return the selector for a floating IP that leads to another pod, or to none."""
+    return FlowSelector(family, frozenset({external}), 0, frozenset({(new_pod, 0)} if new_pod else ()),
+                        f"floating IP {external}", f"it led to {old_pod}")
+
+
 def wrong_sources(family: str, subject: str, change: SourceChange) -> FlowSelector:
     """Return the selector for a change of the rules that choose sources. ``subject`` is shown to the user."""
     return FlowSelector(family, frozenset(), 0, frozenset(), subject, "the rules give these flows another source",

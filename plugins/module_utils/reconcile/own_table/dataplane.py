@@ -115,8 +115,9 @@ class OwnTableDataplane:
 
     def _all_stale_flows(self, family: str, before: NftTable | None, after: NftTable | None) -> list[FlowSelector]:
         selectors = self.stale_flows(family, before, after)
-        change = SourceChange(entry_chains(before), entry_chains(after))
-        if self.corrects_sources and change.before != change.after:
+        written = tuple(rule for chain in entry_chains(part_of(after, self.module)) for rule in chain)
+        change = SourceChange(entry_chains(before), entry_chains(after), written)
+        if self.corrects_sources and (written or change.before != change.after):
             return [*selectors, wrong_sources(family, f"pods of {self.module}", change)]
         return selectors
 

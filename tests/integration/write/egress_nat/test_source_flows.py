@@ -117,3 +117,33 @@ def test_flows_stay_if_their_pool_changes_its_dataplane_or_only_loses_its_masque
     assert flows.left() == {"masqueraded"}
     site.run(calico_masq, state="absent", dataplane="nftables")
     assert flows.left() == {"masqueraded"}
+
+
+@pytest.mark.parametrize("is_replaced", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_a_run_after_a_flush_deletes_the_flows_of_the_entries_that_it_lacks(site, is_replaced):
+    site.write_all()
+    site.run(calico_masq, pools=POOLS, nat_outgoing_address=OWN)
+    flows = Flows(site.node)
+    for name, pod, address in (("outgoing", MAIL, FLOATING), ("egress", BILLING, PARTNER), ("pool", OTHER_POD, OWN)):
+        flows.add(name, pod, address)
+    flows.add("client", ROUTER, None, FLOATING, "--dst-nat", MAIL)
+    flows.add("of the CNI", "10.245.0.9", OWN)
+    site.node.exec("nft", "flush ruleset")
+    site.run(egress_nat, entries=[{"from": "mail/*", "address": PARTNER, "to": ["203.0.113.1"]}] if is_replaced else [])
+    assert flows.left() == {"outgoing", "pool", "client", "of the CNI"}
+    site.run(floating_ip, state="absent")
+    site.run(calico_masq, state="absent")
+    assert flows.left() == {"of the CNI"}
+    flows.add("later", OTHER_POD, OWN)
+    assert not site.run(calico_masq, state="absent")["changed"]
+
+
+def test_flows_get_the_nat_address_when_the_jump_moves_above_the_cni(site):
+    site.node.exec("nft", "delete table ip cni")
+    site.node.iptables("-t", "nat", "-A", "POSTROUTING", "-j", "MASQUERADE")
+    site.run(calico_masq, pools=POOLS, nat_outgoing_address=PARTNER, insert_mode="append")
+    flows = Flows(site.node)
+    flows.add("masqueraded", OTHER_POD, OWN)
+    flows.add("right", OTHER_POD, PARTNER)
+    site.run(calico_masq, pools=POOLS, nat_outgoing_address=PARTNER, insert_mode="insert")
+    assert site.seen_as("billing/api") == PARTNER and flows.left() == {"right"}
