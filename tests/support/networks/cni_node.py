@@ -77,11 +77,15 @@ SECOND_LINK = SecondLink()
 
 
 class Request(NamedTuple):
-    """A datagram from ``client`` or a pod."""
+    """A datagram from ``client``, ``router``, ``node`` or a pod."""
 
     sender: str
     address: str
     port: int = PORT
+    #: Empty to let the sender choose.
+    source: str = ""
+    #: Equal requests with a number here use one socket, and so belong to one flow.
+    flow: int = 0
 
 
 class Delivery(NamedTuple):
@@ -100,10 +104,11 @@ class CniNode:
         self._stack = stack
         self.node, self._router, client = (stack.enter_context(node(backend)) for _host in range(3))
         self.cni = CNIS[cni](self.node, folder, {family: own.ranges for family, own in ADDRESSES.items()})
-        self._senders = {"client": client}
+        self._senders = {"client": client, "router": self._router, "node": self.node}
+        self._flows: dict[Request, socket.socket] = {}
         self._servers: dict[socket.socket, str] = {}
         # Each request gets a new port, so that no tracked connection decides what happens to it.
-        self._ports = itertools.count(10000)
+        self._ports, self._payloads = itertools.count(10000), itertools.count()
         self._connect(client)
 
     def _connect(self, client: Node) -> None:
@@ -180,13 +185,12 @@ class CniNode:
         with ExitStack() as stack:
             waiting, by_payload = {}, {}
             for index, request in enumerate(requests):
-                client = stack.enter_context(_socket(self._senders[request.sender], request.address))
-                port = next(self._ports)
-                client.bind(("", port))
-                # A connected socket takes a reply only from the address that it has asked.
-                client.connect((request.address, request.port))
-                client.send(b"%d" % port)
-                waiting[client] = by_payload[b"%d" % port] = index
+                payload = b"%d" % next(self._payloads)
+                # The sender's own rules can drop it.
+                with suppress(PermissionError):
+                    client = self._client(request, stack)
+                    client.send(payload)
+                    waiting[client] = by_payload[payload] = index
             while waiting and (ready := select.select([*self._servers, *waiting], [], [], quiet_seconds)[0]):
                 for receiver in ready:
                     if receiver in self._servers:
@@ -199,13 +203,30 @@ class CniNode:
                     index = waiting.pop(receiver)
                     # A rejected request is an error.
                     with suppress(OSError):
-                        if receiver.recv(16) and (delivery := deliveries[index]):
+                        if receiver.recv(16) not in by_payload:
+                            # It answers an earlier request of the flow.
+                            waiting[receiver] = index
+                        elif delivery := deliveries[index]:
                             deliveries[index] = delivery._replace(is_answered=True)
         return deliveries
 
-    def _listen(self, name: str, host: Node, address: str) -> None:
+    def _client(self, request: Request, stack: ExitStack) -> socket.socket:
+        if client := self._flows.get(request):
+            # This clears the error of an earlier request.
+            client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+            return client
+        client = _socket(self._senders[request.sender], request.address)
+        (self._stack if request.flow else stack).enter_context(client)
+        client.bind((request.source, next(self._ports)))
+        # A connected socket takes a reply only from the address that it has asked.
+        client.connect((request.address, request.port))
+        if request.flow:
+            self._flows[request] = client
+        return client
+
+    def _listen(self, name: str, host: Node, address: str, port: int = PORT) -> None:
         server = self._stack.enter_context(_socket(host, address))
-        bind_when_usable(server, address, PORT)
+        bind_when_usable(server, address, port)
         self._servers[server] = name
 
 

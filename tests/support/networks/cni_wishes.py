@@ -1,130 +1,261 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Random inventories and exceptions for a ``CniNode``, and what they ask of real packets."""
+"""What an inventory and the other programs ask of real packets on a ``CniSite``. It follows the manual."""
 
 from __future__ import annotations
 
-import random
-from dataclasses import dataclass
-from typing import Any, NamedTuple
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from functools import partial
 
-from support.networks.cni_node import ADDRESSES, FIRST_NUMBER, SECOND_LINK, CniNode, Delivery, Request
+from support.drivers.calico import rules
+from support.networks.cni_exceptions import ChainException
+from support.networks.cni_inventory import PORTS, Entry, FloatingEntry, Inventory, SourceEntry
+from support.networks.cni_node import ADDRESSES, FIRST_POD, HOST_PORT, NODE_PORT, SECOND_LINK, Delivery, Request
+from support.networks.cni_site import LINK_SOURCE, MAIL_POD, MAIL_SOURCE, OTHER_PORT, PARTNERS, CniSite
 
-PORTS = range(40000, 40500)
-#: The pod for which an exception is made, and the addresses that the node has for exceptions.
-MAIL_POD, MAIL_NUMBER, MAIL_SOURCE, LINK_SOURCE = "mail", 9, "192.0.2.99", "198.18.0.99"
-_V4 = ADDRESSES["ipv4"]
-_MAIL_PACKETS = f"-s {_V4.ranges.address(MAIL_NUMBER)} ! -d {_V4.pool}"
-_CHAINS_OF_CNIS = {"flannel": "FLANNEL-POSTRTG", "cilium": "CILIUM_POST_nat"}
-_LISTS = {"calico_masq": "pools", "floating_ip": "mappings", "service_loop_block": "cidrs"}
-
-#: Kind, name and family, as in the result ``entry_effects``.
-Entry = tuple[str, str, str]
-
-
-@dataclass(frozen=True)
-class Inventory:
-    """What the operator asks for."""
-
-    pool_families: tuple[str, ...]
-    has_nat_address: bool
-    has_port_range: bool
-    excludes_nodes: bool
-    masquerades_second_link: bool
-    floating_families: tuple[str, ...]
-    #: Each range with its family.
-    blocked: tuple[tuple[str, str], ...]
-    action: str
-    insert_mode: str
-    #: For each module, how it says that it has no entries: ``empty``, ``absent`` or ``unset``.
-    without_entries: tuple[str, ...]
-
-    @classmethod
-    def draw(cls, chance: random.Random) -> Inventory:
-        def families(empty_weight: int) -> tuple[str, ...]:
-            return chance.choice([("ipv4", "ipv6")] * 3 + [("ipv4",), ("ipv6",)] + [()] * empty_weight)
-
-        ranges = [(cidr, family) for family, own in ADDRESSES.items() for cidr in own.unused]
-        return cls(families(1), chance.random() < 0.75, chance.random() < 0.5, chance.random() < 0.2,
-                   chance.random() < 0.7, families(3), tuple(chance.sample(ranges, chance.randint(0, len(ranges)))),
-                   chance.choice(["drop", "reject"]), chance.choices(["insert", "append", "overrule"], [3, 1, 1])[0],
-                   tuple(chance.choices(["empty", "absent", "unset"], [2, 1, 1], k=len(_LISTS))))
-
-    def tasks(self, with_entries: set[str]) -> dict[str, dict[str, Any]]:
-        """Return the arguments of each module. Those ``with_entries`` on the node refuse a list that is not set."""
-        tasks = self._with_lists()
-        for (module, option), form in zip(_LISTS.items(), self.without_entries, strict=True):
-            if tasks[module][option]:
-                continue
-            if form == "absent":
-                tasks[module] = {"state": "absent"}
-            elif form == "unset" and module not in with_entries:
-                tasks[module] = {}
-            else:
-                tasks[module]["allow_empty"] = True
-        return tasks
-
-    def modules_with_entries(self) -> set[str]:
-        return {module for module, arguments in self._with_lists().items() if arguments[_LISTS[module]]}
-
-    def _with_lists(self) -> dict[str, dict[str, Any]]:
-        return {
-            "calico_masq": {
-                "pools": [{"cidr": ADDRESSES[family].pool, "masquerade": True} for family in self.pool_families],
-                "nat_outgoing_address": _V4.nat if self.has_nat_address else "",
-                "nat_port_range": f"{PORTS[0]}:{PORTS[-1]}" if self.has_port_range else "",
-                "exclusions": "pools_and_hosts" if self.excludes_nodes else "pools",
-                "interface_filter": "" if self.masquerades_second_link else "eth0",
-                "hosts": [address for own in ADDRESSES.values() for address in own.ranges.nodes]},
-            "floating_ip": {"mappings": [
-                {"external": ADDRESSES[family].floating_ip, "internal": ADDRESSES[family].ranges.address(FIRST_NUMBER)}
-                for family in self.floating_families]},
-            "service_loop_block": {"cidrs": [cidr for cidr, _family in self.blocked], "action": self.action}}
+IN_NFTABLES = ("kindnet", "flannel-nft")
+_ALL_PORTS = range(65536)
 
 
 @dataclass(frozen=True)
 class Wish:
     """A request, and what must happen to it for an entry to be in effect."""
 
-    #: None if kube-proxy or portmap wants it.
+    #: None if it says nothing about the effect of an entry.
     entry: Entry | None
     request: Request
     #: None if nobody may receive the request.
     receiver: str | None
-    #: Empty for any.
-    source: str = ""
-    ports: range = range(65536)
+    #: The receiver must see one of these. Empty for any.
+    sources: tuple[str, ...] = ()
+    ports: range = _ALL_PORTS
     #: Whether the rules of the collection can achieve it in some place that they may take.
     is_attainable: bool = True
+    needs_reply: bool = True
+    #: The entry whose jump a CNI can displace until the next healing, if the wish depends on one.
+    jump_of: Entry | None = None
 
     def is_met(self, delivery: Delivery | None) -> bool:
         if self.receiver is None or delivery is None:
             return self.receiver is None and delivery is None
-        return (delivery.is_answered and delivery.receiver == self.receiver and self.source in ("", delivery.source)
-                and delivery.source_port in self.ports)
+        has_source = not self.sources or delivery.source in self.sources
+        return (delivery.receiver == self.receiver and has_source and delivery.source_port in self.ports
+                and (delivery.is_answered or not self.needs_reply))
 
 
-class ChainException(NamedTuple):
-    """A rule at the top of the chain in which the CNI masquerades. It gives a request a source of its own."""
+@dataclass
+class Situation:
+    """What has happened on a site. Without the first pod, nothing can be tried."""
 
-    match: str
-    request: Request
-    source: str
+    site: CniSite
+    inventory: Inventory
+    has_firewall: bool
+    exception: ChainException | None
+    #: Whether the table nat has the rules of these programs.
+    has_services: bool = False
+    has_host_port: bool = False
+    has_exception: bool = False
+    #: The requests that their senders repeat after each step.
+    flows: list[Request] = field(default_factory=list)
+    #: The floating IPs and announced addresses of this and all earlier inventories.
+    used_addresses: set[str] = field(default_factory=set)
+    #: The targets in POSTROUTING, by family.
+    _targets: dict[str, list[str]] = field(default_factory=dict)
 
-    def write(self, site: CniNode) -> None:
-        """Write it after a start of the CNI. If that has no such chain in iptables, the administrator has one."""
-        chain, lines = _CHAINS_OF_CNIS.get(site.cni.name, "SITE-NAT"), []
-        if chain == "SITE-NAT":
-            lines = [f":{chain} - [0:0]", f"-A {chain} -s {_V4.pool} ! -d {_V4.pool} -j MASQUERADE"]
-            if f"-A POSTROUTING -j {chain}" not in site.node.save("ipv4"):
-                lines.append(f"-A POSTROUTING -j {chain}")
-        site.node.load("ipv4", "\n".join([
-            "*mangle", "-F PREROUTING", f"-A PREROUTING {_MAIL_PACKETS} -j MARK --set-xmark 0x1/0xff", "COMMIT",
-            "*nat", *lines, f"-I {chain} {self.match} -j SNAT --to-source {self.source}", "COMMIT", ""]))
+    def wishes(self) -> list[Wish]:
+        """Return all but that of the exception."""
+        if FIRST_POD not in self.site.cni.pods:
+            return []
+        inventory, pods = self.inventory, self.site.cni.pods
+        # Only Cilium's place matters.
+        self._targets = {family: [rule.rpartition(" ")[2] for rule in rules(
+            self.site.node, "nat", "POSTROUTING", family=family)] for family in inventory.pool_families
+            if self.site.cni.name == "cilium"}
+        wishes = [wish for family in ADDRESSES for pod in pods for wish in self._of_pod(pod, family)]
+        wishes += [wish for mapping in self._mappings() for wish in self._of_floating_ip(mapping)]
+        wishes += [Wish(None, Request("router", address, OTHER_PORT), None) for address in self._without_pod()]
+        wishes += [Wish(key, Request(sender, ADDRESSES[family].unused[cidr]), None,
+                        is_attainable=inventory.insert_mode != "append", jump_of=key)
+                   for cidr, family in inventory.blocked for key in [("blocked_range", cidr, family)]
+                   for sender in ("client", *pods)]
+        wishes += [wish for family in ADDRESSES for wish in self._of_other_programs(family)]
+        return wishes + [self._of_flow(flow) for flow in self.flows]
+
+    def exception_wish(self) -> Wish | None:
+        """Return what the exception asks for, unless the inventory overrules it."""
+        if not (self.exception and self.has_exception and MAIL_POD in self.site.cni.pods):
+            return None
+        if self.inventory.insert_mode == "overrule" or self._chooser(self.exception.request):
+            return None
+        return Wish(None, self.exception.request, "router", (self.exception.source,))
+
+    def announced(self) -> dict[str, str]:
+        """Return the link of each address for which the node must answer."""
+        entries: list[FloatingEntry | SourceEntry] = [*self._mappings(), *self.inventory.egress]
+        return {entry.address: entry.network.link for entry in entries if entry.announce}
+
+    def withdrawn(self) -> list[str]:
+        """Return the addresses for which it must not."""
+        return sorted(self.used_addresses - {*self.announced()})
+
+    def begin_flows(self, number: int) -> None:
+        """Add a flow from each pod to the outside, and one from there to each floating IP."""
+        self.used_addresses.update(mapping.address for mapping in self.inventory.mappings)
+        self.used_addresses.update(self.announced())
+        self.flows += [Request(pod, (PARTNERS[family], own.outside)[number % 2], flow=number)
+                       for pod in self.site.cni.pods for family, own in ADDRESSES.items()]
+        self.flows += [Request("router", mapping.address, source=self._outside_client(mapping), flow=number)
+                       for mapping in self.inventory.mappings]
+
+    def _mappings(self) -> list[FloatingEntry]:
+        return [mapping for mapping in self.inventory.mappings if mapping.pod in self.site.cni.pods]
+
+    def _without_pod(self) -> list[str]:
+        return sorted(self.used_addresses - {mapping.address for mapping in self._mappings()})
+
+    # --- connections of pods ---
+
+    def hidden_pools(self) -> set[Entry]:
+        """Return the pools for which no pod is left towards some server. A review also judges later pods."""
+        return {("pool", ADDRESSES[family].pool, family) for family in ADDRESSES for server in self._servers(family)
+                if not any(self._of_source(Request(pod, server)).jump_of for pod in self.site.cni.pods)
+                and any(self._of_pool(Request(pod, server), family) for pod in self.site.cni.pods)}
+
+    def _servers(self, family: str) -> list[str]:
+        own = ADDRESSES[family]
+        servers = [own.outside, PARTNERS[family], own.other_node]
+        if family == "ipv4" and "eth1" in self.site.links:
+            servers.append(SECOND_LINK.server)
+        return servers
+
+    def _of_pod(self, pod: str, family: str) -> Iterator[Wish]:
+        pods = self.site.cni.pods
+        for server in self._servers(family):
+            wish = self._of_source(Request(pod, server))
+            yield wish
+            if not wish.is_attainable and not wish.jump_of:
+                yield replace(wish, entry=None, is_attainable=True, needs_reply=False)
+            elif wish.jump_of:
+                yield self._without_entry(wish.request)
+        if pod != FIRST_POD and not self.has_firewall:
+            yield Wish(None, Request(pod, pods[FIRST_POD].addresses[family]), FIRST_POD, (pods[pod].addresses[family],))
+
+    def _chooser(self, request: Request) -> FloatingEntry | SourceEntry | None:
+        """Return the entry that gives a connection its source before any pool."""
+        family = _family(request.address)
+        for mapping in self.inventory.mappings:
+            if (mapping.outgoing and (mapping.family, mapping.pod) == (family, request.sender)
+                    and request.address != ADDRESSES[family].other_node):
+                return mapping
+        source = self.site.cni.pods[request.sender].addresses[family]
+        return next((entry for entry in self.inventory.egress
+                     if entry.family == family and entry.matches(request.sender, source, request.address)), None)
+
+    def _of_source(self, request: Request) -> Wish:
+        family = _family(request.address)
+        if entry := self._chooser(request):
+            own_address = self.site.cni.pods[request.sender].addresses[family]
+            return Wish(entry.key, request, "router", (own_address if entry.address == "keep" else entry.address,),
+                        is_attainable=self._gets_replies(request, entry.network.link))
+        return self._of_pool(request, family) or self._without_entry(request)
+
+    def _gets_replies(self, request: Request, link_of_source: str) -> bool:
+        leaving = "eth1" if request.address == SECOND_LINK.server else "eth0"
+        return not self.site.is_strict or link_of_source in ("", leaving)
+
+    def _without_entry(self, request: Request) -> Wish:
+        """Whatever the CNI and the pools do, the pod does not have the address of another one's entry."""
+        family = _family(request.address)
+        own = ADDRESSES[family]
+        return Wish(None, request, "router", needs_reply=request.address != SECOND_LINK.server, sources=(
+            self.site.cni.pods[request.sender].addresses[family], own.node, own.nat, SECOND_LINK.node, MAIL_SOURCE,
+            LINK_SOURCE))
+
+    def _of_pool(self, request: Request, family: str) -> Wish | None:
+        own, inventory = ADDRESSES[family], self.inventory
+        is_on_second_link = request.address == SECOND_LINK.server
+        if family not in inventory.pool_families or (is_on_second_link and not inventory.masquerades_second_link):
+            return None
+        if request.sender == MAIL_POD and family == "ipv4" and self.exception:
+            # An exception for one pod does not count against its pool.
+            return None
+        key = "pool", own.pool, family
+        wish = partial(Wish, key, request, "router", jump_of=key)
+        if request.address == own.other_node and inventory.excludes_nodes:
+            # Calico's rules only leave these packets alone, so the CNI has the last word.
+            return wish((self.site.cni.pods[request.sender].addresses[family],), is_attainable=False)
+        source, link = SECOND_LINK.node if is_on_second_link else own.node, ""
+        if inventory.has_nat_address and own.nat:
+            source, link = own.nat, "eth0"
+        return wish((source,), PORTS if inventory.has_port_range else _ALL_PORTS,
+                    self._gets_replies(request, link) and self._can_precede_the_cni(family))
+
+    def _of_flow(self, flow: Request) -> Wish:
+        """A flow has the address that a new connection gets. It keeps its port, and a mere masquerading."""
+        if flow.sender == "router":
+            pod = next((mapping.pod for mapping in self._mappings() if mapping.address == flow.address), None)
+            return Wish(None, flow, pod, is_attainable=pod is None or not self.has_firewall)
+        wish = self._of_source(flow)
+        if not wish.jump_of:
+            return replace(wish, entry=None, is_attainable=True, needs_reply=wish.is_attainable)
+        if wish.is_attainable and wish.sources == (ADDRESSES["ipv4"].nat,):
+            return replace(wish, entry=None, ports=_ALL_PORTS)
+        return self._without_entry(flow)
+
+    def _can_precede_the_cni(self, family: str) -> bool:
+        """Return whether POSTROUTING has a place before the CNI's masquerading that a jump may take."""
+        if self.inventory.insert_mode == "append" or self.site.cni.name in IN_NFTABLES:
+            return False
+        if self._is_held(family):
+            return False
+        # A jump stays behind kube-proxy's and portmap's. Only Cilium puts its own before these.
+        targets = self._targets.get(family, [])
+        behind_cilium = targets[targets.index("CILIUM_POST_nat"):] if "CILIUM_POST_nat" in targets else []
+        return not {"KUBE-POSTROUTING", "CNI-HOSTPORT-MASQ"} & set(behind_cilium)
+
+    def _is_held(self, family: str) -> bool:
+        """Return whether an exception can keep the jump below the CNI's chain."""
+        return family == "ipv4" and self.has_exception and self.inventory.insert_mode != "overrule"
+
+    # --- connections to pods ---
+
+    def _outside_client(self, mapping: FloatingEntry) -> str:
+        """A strict ``rp_filter`` says that a second link is only for the hosts behind it."""
+        if mapping.network.link == "eth1" and self.site.is_strict:
+            return SECOND_LINK.server
+        return ADDRESSES[mapping.family].outside
+
+    def _of_floating_ip(self, mapping: FloatingEntry) -> Iterator[Wish]:
+        address, wish = mapping.address, partial(Wish, mapping.key, receiver=mapping.pod)
+        outside = [Request("router", address, source=self._outside_client(mapping)), Request("client", address)]
+        for request in outside:
+            yield wish(request, is_attainable=not self.has_firewall)
+        inserts = self.inventory.insert_mode != "append" and not self._is_held(mapping.family)
+        for sender in ("node", *self.site.cni.pods):
+            if sender == mapping.pod and not mapping.ports:
+                yield wish(Request(sender, address), is_attainable=inserts, jump_of=mapping.key)
+            else:
+                yield wish(Request(sender, address))
+        for request in (outside[0], Request("node", address), Request(MAIL_POD, address)):
+            if mapping.ports:
+                yield wish(request._replace(port=OTHER_PORT), receiver=None)
+            elif not self.has_firewall:
+                yield wish(request._replace(port=OTHER_PORT))
+
+    def _of_other_programs(self, family: str) -> list[Wish]:
+        """Return the connections that kube-proxy and portmap translate, with the source that these give them."""
+        own, wishes = ADDRESSES[family], []
+        if self.has_services:
+            wishes += [Wish(None, Request(sender, own.node, NODE_PORT), "router", (own.node,))
+                       for sender in ("client", FIRST_POD)]
+            wishes.append(Wish(None, Request(FIRST_POD, own.cluster_ip), FIRST_POD, (own.ranges.gateway,)))
+        if self.has_host_port:
+            wishes += [Wish(None, Request("client", own.node, HOST_PORT), FIRST_POD, (own.client,)),
+                       Wish(None, Request(FIRST_POD, own.node, HOST_PORT), FIRST_POD, (own.ranges.gateway,))]
+        return wishes
 
 
-EXCEPTIONS = {
-    "pod": ChainException(_MAIL_PACKETS, Request(MAIL_POD, _V4.outside), MAIL_SOURCE),
-    "mark": ChainException("-m mark --mark 0x1/0xff", Request(MAIL_POD, _V4.outside), MAIL_SOURCE),
-    "link": ChainException(f"-s {_V4.pool} -o eth1", Request(MAIL_POD, SECOND_LINK.server), LINK_SOURCE)}
+def _family(address: str) -> str:
+    return "ipv6" if ":" in address else "ipv4"

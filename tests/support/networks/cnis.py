@@ -155,8 +155,9 @@ class MasqueradingCni:
 
     def _call(self, command: str, name: str, network: Node, configuration: Mapping[str, Any]) -> str:
         """Run a plugin on the node as a container runtime does, and return its output."""
-        variables = {"CNI_COMMAND": command, "CNI_CONTAINERID": name, "CNI_NETNS": f"/run/netns/{network.name}",
-                     "CNI_IFNAME": "eth0", "CNI_PATH": _plugins(), "PATH": f"{self._tools}:{os.environ['PATH']}"}
+        variables = {"CNI_COMMAND": command, "CNI_CONTAINERID": name.replace("/", "_"), "CNI_IFNAME": "eth0",
+                     "CNI_NETNS": f"/run/netns/{network.name}",
+                     "CNI_PATH": _plugins(), "PATH": f"{self._tools}:{os.environ['PATH']}"}
         # A plugin prints its error to standard output, but Node.exec shows only standard error.
         script = 'output=$("$0") || { echo "$output" >&2; exit 1; }; echo "$output"'
         return self.node.exec("env", *(f"{key}={value}" for key, value in variables.items()),
