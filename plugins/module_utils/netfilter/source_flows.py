@@ -38,10 +38,18 @@ class SourceRule(NamedTuple):
     address: str
     #: Whether it also matches flows whose destination is translated.
     takes_services: bool = False
-    #: Whether it matches only on some links. A flow does not show its link.
-    needs_link: bool = False
+    #: The name or pattern of the links on which it matches; empty for all.
+    link: str = ""
     #: Whether its jump was missing or in another place, so that a rule of another program may have come first.
     was_displaced: bool = False
+    #: A flow does not show its link. So these are the networks of the node's routes in groups, the longest prefixes
+    #: first, each with whether they lead to ``link``.
+    routes: tuple[tuple[tuple[str, ...], bool], ...] = ()
+
+    def has_link_of(self, flow: FlowEnds) -> bool:
+        """Return whether a flow is known to leave on a link on which the rule matches."""
+        return not self.link or next((is_on_link for networks, is_on_link in self.routes
+                                      if has_address(networks, flow.receiver)), False)
 
     def matches(self, flow: FlowEnds) -> bool:
         """Return whether the first packet of a flow would match."""
@@ -96,7 +104,7 @@ class SourceChange(NamedTuple):
             return True
         if old and old.address == new.address and not old.was_displaced:
             return False
-        if new.needs_link or (new.address == MASQUERADE and new.could_give(flow)):
+        if not new.has_link_of(flow) or (new.address == MASQUERADE and new.could_give(flow)):
             return _has_lost_address(old, flow)
         return not new.could_give(flow)
 

@@ -79,4 +79,4 @@ class LastTranslations:
 def _rule_from_json(fields: Sequence[Any]) -> SourceRule:
     sources, destinations, excluded, *rest = fields
     return SourceRule(tuple(sources), None if destinations is None else tuple(destinations),
-                      tuple(map(tuple, excluded)), *rest)
+                      tuple(map(tuple, excluded)), *rest)._replace(routes=())

@@ -6,14 +6,19 @@
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
+from ipaddress import ip_network
 from typing import TYPE_CHECKING, Union, cast
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector, wrong_sources
+from ...netfilter.kernel.routes import MAIN_TABLE
 from ...netfilter.model import CurrentSet, DesiredSet, Tables
 from ...netfilter.nftables.model import NftChain, NftTable
 from ...netfilter.source_flows import MASQUERADE, SourceChange, SourceRule, entry_chains
+from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
 from ...reconcile.dataplane import DataplanePlan
 from .. import names
@@ -47,7 +52,7 @@ def _pool_rules(rules: Sequence[str], members: Mapping[str, Collection[str]]) ->
         return ()
     settings = settings_in(rules)
     return (SourceRule(sets[0], None, tuple(sets[1:]), settings.get("nat_outgoing_address", MASQUERADE),
-                       takes_services=True, needs_link="interface_filter" in settings),)
+                       takes_services=True, link=settings.get("interface_filter", "")),)
 
 
 def pool_flows(node: NodeState, family: str, before: _Rules, after: _Rules) -> list[FlowSelector]:
@@ -59,7 +64,21 @@ def pool_flows(node: NodeState, family: str, before: _Rules, after: _Rules) -> l
     except NetfilterError:
         # Any flow could belong to an entry. The pools must be written all the same.
         return []
-    return [wrong_sources(family, "pods of the pools", SourceChange((*entries, before), (*entries, after), after))]
+    routed = tuple(_with_routes(rule, node, family) for rule in after)
+    return [wrong_sources(family, "pods of the pools", SourceChange((*entries, before), (*entries, routed), after))]
+
+
+def _with_routes(rule: SourceRule, node: NodeState, family: str) -> SourceRule:
+    """Add the routes of the main table to a rule that gives an address only on some links."""
+    if not rule.link or rule.address == MASQUERADE or not node.has(NETWORK):
+        return rule
+    groups = defaultdict(list)
+    for route in node.read(NETWORK).routes.get(family, ()):
+        if route.table == MAIN_TABLE:
+            network = ip_network(route.network, strict=False)
+            is_on_link = any(fnmatchcase(name, rule.link.replace("+", "*")) for name in route.interfaces)
+            groups[-network.prefixlen, route.metric, is_on_link].append(str(network))
+    return rule._replace(routes=tuple((tuple(groups[key]), key[2]) for key in sorted(groups)))
 
 
 def planned_flows(node: NodeState, plans: Iterable[DataplanePlan]) -> list[FlowSelector]:

@@ -147,3 +147,13 @@ def test_flows_get_the_nat_address_when_the_jump_moves_above_the_cni(site):
     flows.add("right", OTHER_POD, PARTNER)
     site.run(calico_masq, pools=POOLS, nat_outgoing_address=PARTNER, insert_mode="insert")
     assert site.seen_as("billing/api") == PARTNER and flows.left() == {"right"}
+
+
+def test_with_a_filter_only_the_flows_on_its_link_get_the_nat_address(site):
+    site.node.add_interface("eth1", ["203.0.113.11/24"])
+    site.node.ip("route", "replace", "default", "via", "203.0.113.1")
+    flows = Flows(site.node)
+    flows.add("on the link", OTHER_POD, OWN)
+    flows.add("elsewhere", OTHER_POD, "203.0.113.11", "192.0.2.9")
+    site.run(calico_masq, pools=POOLS, nat_outgoing_address=PARTNER, interface_filter="up+")
+    assert flows.left() == {"elsewhere"}
