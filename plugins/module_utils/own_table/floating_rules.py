@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
+from ipaddress import ip_address
 from itertools import groupby
 
 from ..cluster.inside import ClusterAddresses
@@ -37,6 +38,7 @@ from .mapping_keys import MappingKeys, PortRange, joined_ports
 
 #: Before the translations of all other programs. That of the source also comes before ``egress_nat``.
 _DNAT_PRIORITY, _SNAT_PRIORITY = -101, 88
+_MOST_LISTED = 8
 _open_ports = re.compile(r"ip6? daddr (\S+) (tcp|udp|sctp) dport \{? ?([0-9, -]+?) ?\}? dnat to ").match
 _all_ports = re.compile(r"ip6? daddr (\S+) dnat to ").match
 _outgoing = re.compile(r"ip6? saddr \S+ snat to (\S+)").match
@@ -75,8 +77,15 @@ def _hairpin_rules(ip: str, floating_ips: Sequence[FloatingIP]) -> list[str]:
     addresses: dict[str, list[str]] = {}
     for floating in floating_ips:
         addresses.setdefault(floating.internal.text, []).append(floating.external.text)
-    return [f"{ip} daddr {pod} {ip} saddr {pod} ct original {ip} daddr {address_set(own)} snat to {own[0]}"
+    return [f"{ip} daddr {pod} {ip} saddr {pod} ct original {ip} daddr {_covering(own)} snat to {own[0]}"
             for pod, own in addresses.items()]
+
+
+def _covering(addresses: Sequence[str]) -> str:
+    """Return a match for some addresses. Many get one range, because each trace would try each element of a set."""
+    if len(addresses) <= _MOST_LISTED:
+        return address_set(addresses)
+    return address_set([f"{min(addresses, key=ip_address)}-{max(addresses, key=ip_address)}"])
 
 
 def _outgoing_chain(family: str, floating_ips: Sequence[FloatingIP], inside: ClusterAddresses) -> NftChain:

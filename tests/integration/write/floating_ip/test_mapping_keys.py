@@ -99,8 +99,11 @@ def test_a_pod_with_many_addresses_has_one_rule_for_connections_to_itself(nft_no
     assert [line.split()[-1] for line in text.splitlines() if "snat to" in line] == ["203.0.113.2"]
 
 
-def test_a_pod_with_ports_keeps_its_source_towards_its_own_service(site):
-    addresses = {"ipv4": ["192.0.2.25"], "ipv6": ["2001:db8::25", "2001:db8::27"]}
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize("numbers", [(25, 27), range(21, 41, 2), range(32, 48)])
+def test_a_pod_with_ports_keeps_its_source_towards_its_own_service(site, numbers):
+    addresses = {"ipv4": [f"203.0.113.{number}" for number in numbers],
+                 "ipv6": [f"2001:db8:f::{number:x}" for number in numbers]}
     site.write(floating_ip, mappings=[{"external": address, "endpoint": f"shop/{FIRST_POD}", "ports": OPEN}
                                       for family in addresses for address in addresses[family]])
     for family, own in ADDRESSES.items():
