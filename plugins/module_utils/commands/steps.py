@@ -65,9 +65,7 @@ def main() -> None:
     selection = module.params["selection"]
     if selection and _is_kept_by_proxy(steps, selection):
         exit_with(module, lambda: {"changed": False, KEPT_BY_PROXY: True})
-    unmanaged, is_refused = outcome_of(partial(_check_unmanaged, steps, selection), {})
-    if is_refused:
-        module.fail_json(**unmanaged)
+    unmanaged = _unmanaged_warnings(module, steps, selection)
     remembering = _update_stored(steps)
     if module.params["writes"]:
         run.write(steps, module.params["plans"] or {}, module.params["own_trials"], module.params["note"])
@@ -76,8 +74,7 @@ def main() -> None:
         run.find_cut_bridges(steps)
     if not (module.check_mode or run.checked):
         _follow_pods(steps, run.results)
-    if unmanaged[WARNINGS]:
-        next(iter(run.results.values())).setdefault(WARNINGS, []).extend(unmanaged[WARNINGS])
+    run.warn(unmanaged)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
@@ -115,11 +112,17 @@ def _is_kept_by_proxy(steps: Sequence[_Step], selection: Mapping[str, Any]) -> b
     return False
 
 
-def _check_unmanaged(steps: Sequence[_Step], selection: Mapping[str, Any] | None) -> _Result:
+def _unmanaged_warnings(module: AnsibleModule, steps: Sequence[_Step],
+                        selection: Mapping[str, Any] | None) -> list[str]:
+    """Return the result of ``check_unmanaged``, or end the execution with its error."""
     if not (selection and selection["without_input"]):
-        return {WARNINGS: []}
+        return []
     states = {step["options"].get("state") for step in steps if step["module"] in MODULE_ORDER}
-    return {WARNINGS: check_unmanaged(selection["without_input"], selection["state_dir"], states == {"absent"})}
+    check = partial(check_unmanaged, selection["without_input"], selection["state_dir"], states == {"absent"})
+    result, has_failed = outcome_of(lambda: {WARNINGS: check()}, {})
+    if has_failed:
+        module.fail_json(**result)
+    return list(result[WARNINGS])
 
 
 def _follow_pods(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:
@@ -238,9 +241,13 @@ class _StepsRun:
         try:
             return find_built_in(runs, request)
         except NetfilterError as error:
-            self.results[next(iter(runs))].setdefault(WARNINGS, []).append(
-                printable(f"this write cannot try the connections of pods to the API server and to DNS: {error}"))
+            self.warn([printable(f"the connections of pods to the API server and to DNS are not tried: {error}")])
             return ""
+
+    def warn(self, warnings: Sequence[str]) -> None:
+        """Add warnings about the whole execution to the result of its first step."""
+        if warnings:
+            next(iter(self.results.values())).setdefault(WARNINGS, []).extend(warnings)
 
     def find_cut_bridges(self, steps: Sequence[_Step]) -> None:
         """Add what the sysctls of the run do to bridges to the result of the step that sets them."""

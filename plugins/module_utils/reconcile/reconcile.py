@@ -52,10 +52,7 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
     with timer.phase("plan"):
         if plan and options.expect_plan is not None:
             _check_hash(plan.summary().sha256, options.expect_plan)
-        # An audit need not have the input of the last write.
-        has_own_input = context.node.is_live and not context.only_compares
-        last = LastTranslations(context.translating_module if has_own_input else "", options.families)
-        planned, stale = _stale_flows(plan, source_flows, last) if context.node.is_live else ([], [])
+        last, planned, stale = _flow_selectors(plan, source_flows, context)
     with timer.phase("flows"):
         # This also ensures, before anything is written, that the flows of this node can be read.
         flows = _flows_before_write(plan, stale, context)
@@ -156,6 +153,16 @@ def _check_hash(found: str, expected: str) -> None:
         raise NetfilterError("expect_plan: the node or the input has changed since the plan "
                              f"{expected or '(nothing to change)'} was made. The plan is now {found}. Nothing was "
                              "written. Plan again and review the difference.")
+
+
+def _flow_selectors(plan: RunPlan, source_flows: Callable[[], Sequence[FlowSelector]],
+                    context: RunContext) -> tuple[LastTranslations, list[FlowSelector], list[FlowSelector]]:
+    """Return the translations of the last write, and the result of :func:`_stale_flows`."""
+    # An audit need not have the input of the last write.
+    has_own_input = context.node.is_live and not context.only_compares
+    last = LastTranslations(context.translating_module if has_own_input else "", context.options.families)
+    planned, stale = _stale_flows(plan, source_flows, last) if context.node.is_live else ([], [])
+    return last, planned, stale
 
 
 def _stale_flows(plan: RunPlan, source_flows: Callable[[], Sequence[FlowSelector]],

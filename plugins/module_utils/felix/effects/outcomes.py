@@ -136,6 +136,11 @@ def grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) 
         return WayGrade.ASIDE
     if connection.aim == Aim.REACHES_POD:
         return _grade_at_pod(node, connection, exchange)
+    return _grade_towards_hosts(node, connection, exchange)
+
+
+def _grade_towards_hosts(node: TracedNode, connection: IntendedConnection, exchange: Exchange) -> WayGrade:
+    branch = exchange.request.branch
     if connection.aim == Aim.ENDS and not exchange.works:
         return WayGrade.HIT
     if branch.original or not leaves_node(node, exchange):

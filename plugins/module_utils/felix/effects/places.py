@@ -80,6 +80,11 @@ class JumpPlaces:
     def _entries(self) -> CalicoEntries:
         return CalicoEntries.of(self._rules)
 
+    def _concerned(self, shared: SharedChain, traced: TracedNode) -> list[IntendedConnection]:
+        """A floating IP with ``ports`` is not in Felix's chains, so no jump matters to it."""
+        return [connection for connection in intended_connections(self._entries, traced.links)
+                if _CONCERNS[shared.name](connection) and not connection.open_ports]
+
     def place(self, shared: SharedChain, foreign: Sequence[str], current: int | None, lowest: int) -> Jump:
         """Return the jump to a shared chain with its position. If that cannot be traced, it is Felix's.
 
@@ -90,9 +95,7 @@ class JumpPlaces:
         default = 0 if jump.position == HEAD else len(foreign)
         try:
             traced = self._traced(shared.name in (names.PREROUTING, names.OUTPUT))
-            # A floating IP with ``ports`` is not in Felix's chains, so no jump matters to it.
-            connections = [connection for connection in intended_connections(self._entries, traced.links)
-                           if _CONCERNS[shared.name](connection) and not connection.open_ports]
+            connections = self._concerned(shared, traced)
             chain = _ParentChain(traced, self._table, jump, foreign, connections)
             exceptions = partial(
                 ExceptionSearch(traced, self._table, _masqueraded(self._entries), connections).among, foreign)

@@ -63,8 +63,7 @@ def result_of(outcome: Outcome) -> Effect:
 
 def effects(before: Shares, after: Shares, is_unused: bool = False) -> tuple[Effect, ...]:
     """Return the effects of a change, the most harmful first. ``is_unused``: no host has the destination."""
-    growth = [(result_of(outcome), sign * share) for sign, shares in ((-1, before), (1, after))
-              for outcome, share in shares.items()]
+    growth = _growth(before, after)
 
     def grows(*results: Effect) -> bool:
         return sum(share for result, share in growth if result in results) > TOLERANCE
@@ -101,6 +100,12 @@ def _loses(before: Shares, after: Shares) -> bool:
     """Return whether fewer connections arrive."""
     old, new = (_share(shares, lambda one: one.verdict == ACCEPT) for shares in (before, after))
     return new < old - TOLERANCE
+
+
+def _growth(before: Shares, after: Shares) -> list[tuple[Effect, float]]:
+    """Return the result of each outcome with its share, which is negative for those before the change."""
+    return [(result_of(outcome), sign * share) for sign, shares in ((-1, before), (1, after))
+            for outcome, share in shares.items()]
 
 
 def _share(shares: Shares, applies: Callable[[Outcome], bool]) -> float:

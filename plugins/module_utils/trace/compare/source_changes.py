@@ -27,6 +27,8 @@ from .chosen_sources import ChosenSource, Connections, SourceChoices, changes_ch
 from .claims import floating_ips_in
 from .traffic import RulesChange
 
+_Decided = Sequence[tuple[ChosenSource, Connections]]
+
 
 class ChosenParts(NamedTuple):
     """Connections that get another source."""
@@ -75,22 +77,27 @@ class SourceChanges:
         if not self._has_changes:
             return ChosenParts([connections])
         if connections not in self._known:
-            old, new = self.before.deciding(connections), self._after.deciding(connections)
-            entries = list(dict.fromkeys(choice.entry for choice, _part in (*old, *new)))
-            taken = [part for choice, part in new if choice.entry not in self.before.entries]
-            # The rule for a pod that reaches its own floating IP also matches packets that never leave the pod.
-            in_pod = [Connections(connections.sources, connections.sources)] if only(connections.sources) else []
-            had_entry = [part for _choice, part in old]
-            others = connections.without([*in_pod, *had_entry, *(part for _choice, part in new)])
-            kept = [(choice.entry, rest) for choice, part in new if (doubted := self._doubted(choice, part))
-                    for rest in doubted.without(had_entry)]
-            lost = [(choice.entry, rest) for choice, part in old if choice.entry in self._removed
-                    for rest in part.without(taken)]
-            lost += [(loser.entry, shared) for loser, had in old for winner, has in new
-                     if self._overtakes(winner, loser) and (shared := had.shared_with(has))]
-            self._known[connections] = ChosenParts(
-                others, [entry for entry in entries if entry in self._changed] or entries, lost, kept)
+            self._known[connections] = self._divide(connections)
         return self._known[connections]
+
+    def _divide(self, connections: Connections) -> ChosenParts:
+        old, new = self.before.deciding(connections), self._after.deciding(connections)
+        entries = list(dict.fromkeys(choice.entry for choice, _part in (*old, *new)))
+        # The rule for a pod that reaches its own floating IP also matches packets that never leave the pod.
+        in_pod = [Connections(connections.sources, connections.sources)] if only(connections.sources) else []
+        had_entry = [part for _choice, part in old]
+        kept = [(choice.entry, rest) for choice, part in new if (doubted := self._doubted(choice, part))
+                for rest in doubted.without(had_entry)]
+        return ChosenParts(connections.without([*in_pod, *had_entry, *(part for _choice, part in new)]),
+                           [entry for entry in entries if entry in self._changed] or entries,
+                           self._lost(old, new), kept)
+
+    def _lost(self, old: _Decided, new: _Decided) -> list[tuple[str, Connections]]:
+        replaced = [part for choice, part in new if choice.entry not in self.before.entries]
+        removed = [(choice.entry, rest) for choice, part in old if choice.entry in self._removed
+                   for rest in part.without(replaced)]
+        return removed + [(loser.entry, shared) for loser, had in old for winner, has in new
+                          if (shared := had.shared_with(has)) and self._overtakes(winner, loser)]
 
     def _overtakes(self, winner: ChosenSource, loser: ChosenSource) -> bool:
         """Return whether an edit puts an egress entry before another one that stays. A new pod is no edit."""

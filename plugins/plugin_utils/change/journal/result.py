@@ -150,10 +150,7 @@ class _Reader:
         stops = [entry for entry in entries if isinstance(entry.record, (records.Stopped, records.Resumed))]
         if result.is_ended or stop_of(stops) or not batch.unconfirmed:
             result.reason = why_not(entries, "", JournalStep.BATCH) or _rescued_refusal(stops)
-        is_in_doubt = any(member.may_have_confirmed and not (member.confirmed or member.undone)
-                          for member in batch.members.values())
-        if batch.unconfirmed and (is_in_doubt or not result.is_ended):
-            result.swapped = batch.begun.swapped
+        result.swapped = _swapped_in_doubt(batch, result.is_ended)
         if self._has_succeeded:
             result.handlers = {}
         self._has_succeeded &= not result.reason
@@ -213,6 +210,12 @@ def _left_outcome(host: HostProgress) -> Outcome:
     result, error = host.left or Outcome(outcomes.FAILED)
     cause = "Ansible could not reach it" if result == outcomes.UNREACHABLE else "a task has failed on it"
     return Outcome(result, error or (cause if host.is_seen else f"{cause} before the role"))
+
+
+def _swapped_in_doubt(batch: JournalBatch, is_ended: bool) -> Sequence[str]:
+    is_in_doubt = any(member.may_have_confirmed and not (member.confirmed or member.undone)
+                      for member in batch.members.values())
+    return batch.begun.swapped if batch.unconfirmed and (is_in_doubt or not is_ended) else ()
 
 
 def _in_running_batch(host: HostProgress) -> Outcome:

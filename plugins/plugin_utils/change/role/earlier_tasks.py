@@ -18,8 +18,9 @@ from ...common.report.values import first_of
 
 _WRITTEN = HostNotes("task-entries")
 #: The list of each module, and the fields that can name one of its entries.
-_LISTS = {"calico_masq": ("pools", [("cidr",), ("spec", "cidr")]), "floating_ip": ("mappings", [("external",)]),
-          "service_loop_block": ("cidrs", []), "egress_nat": ("entries", [("from",)])}
+_LISTS: Mapping[str, tuple[str, list[tuple[str, ...]]]] = {
+    "calico_masq": ("pools", [("cidr",), ("spec", "cidr")]), "floating_ip": ("mappings", [("external",)]),
+    "service_loop_block": ("cidrs", []), "egress_nat": ("entries", [("from",)])}
 _WITH_EXCLUSIVE = "Set exclusive: false to keep them, or exclusive: true to replace them"
 _WITHOUT_EXCLUSIVE = "Put all entries into one task. If this is intended, give the task refuse: []"
 
@@ -57,5 +58,6 @@ def _entries(module: str, options: Mapping[str, Any]) -> set[str]:
     """Return the names of the entries in a task's own list. The module reports invalid ones."""
     option, fields = _LISTS.get(module, ("", []))
     listed = options.get(option)
-    return {str(next(filter(None, (value_at(entry, *field) for field in fields)), entry))
-            for entry in (listed if isinstance(listed, list) else ())}
+    if not isinstance(listed, list):
+        return set()
+    return {str(next(filter(None, (value_at(entry, *field) for field in fields)), entry)) for entry in listed}

@@ -23,14 +23,7 @@ class ConfirmationOrder:
     def __init__(self, hosts: Collection[str], notes: VerdictNotes) -> None:
         moves = [(address, old, new) for address, old_hosts in notes.old_hosts.items() for old in old_hosts
                  for new in notes.moves[address] if new not in old_hosts and old in hosts and new in hosts]
-        #: For each host that gives addresses up: the hosts that get them, those that get theirs, and so on.
-        receivers: dict[str, set[str]] = {old: set() for _address, old, _new in moves}
-        for _address, old, new in moves:
-            receivers[old].add(new)
-        for middle, of_middle in receivers.items():
-            for of_host in receivers.values():
-                if middle in of_host:
-                    of_host.update(of_middle)
+        receivers = _receivers([(old, new) for _address, old, new in moves])
         self._waits_for = {old: sum(old not in receivers.get(new, ()) for new in new_hosts)
                            for old, new_hosts in receivers.items()}
         #: The addresses that can end on no host if only some hosts are confirmed.
@@ -39,3 +32,15 @@ class ConfirmationOrder:
     def position(self, host: str) -> int:
         """Return how many rounds of confirmations come before that of a host."""
         return sorted({0, *self._waits_for.values()}).index(self._waits_for.get(host, 0))
+
+
+def _receivers(moves: Collection[tuple[str, str]]) -> dict[str, set[str]]:
+    """Return for each host that gives addresses up: the hosts that get them, those that get theirs, and so on."""
+    receivers: dict[str, set[str]] = {old: set() for old, _new in moves}
+    for old, new in moves:
+        receivers[old].add(new)
+    for middle, of_middle in receivers.items():
+        for of_host in receivers.values():
+            if middle in of_host:
+                of_host.update(of_middle)
+    return receivers
