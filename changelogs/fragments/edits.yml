@@ -7,14 +7,14 @@ breaking_changes:
     Roles - A run fails on a node that keeps pools, floating IPs, blocked ranges or egress entries for which the role
     has no variable. Set the list that the message names to ``[]``, or leave the module alone with its switch or a tag.
   - >-
-    calico_masq, floating_ip, service_loop_block, egress_nat - A task fails if it would replace all entries that an
+    Modules - A task fails if it would replace all pools, floating IPs, blocked ranges or egress entries that an
     earlier task of the same run has written. Set ``exclusive``, or for ``egress_nat`` ``refuse: []``.
   - >-
     Roles - More edits are losses, and need ``nodenet_accept``. These are an egress entry that takes connections from
     another one, ``keep`` without ``to`` or for connections in use, ``outgoing`` with an address for which nobody
     answers, and a floating IP with the address of another machine.
   - >-
-    rollback - After a successful play with ``include_role``, the rollback undoes nothing without
+    Change windows - After a successful play with ``include_role``, the rollback undoes nothing without
     ``nodenet_rollback_run``, and prints that command. Use ``roles`` or ``import_role`` to keep the plain rollback.
 bugfixes:
   - >-
@@ -22,7 +22,7 @@ bugfixes:
   - >-
     Roles (review) - The removal of a floating IP with ``outgoing`` is no longer shown as drift, too.
   - >-
-    floating_ip, egress_nat - Felix's rule for the port of VXLAN no longer makes an entry count as without effect, or
+    Modules - Felix's rule for the port of VXLAN no longer makes an entry count as without effect, or
     an announced address as a loss.
   - >-
     Roles - A write still tries the connections of pods to DNS and to the API server if it removes one of Calico's
