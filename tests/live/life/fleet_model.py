@@ -245,6 +245,9 @@ class FleetModel:
             if node.has_followed_objects and undo.rules.objects:
                 node.other_objects = node.stored.objects
             node.has_followed_objects = undo.has_followed_objects
+        # docs/runbook.md, "What a rollback leaves": a module that names pods writes its old options again.
+        if undo.stored.named:
+            undo = undo._replace(rules=undo.rules.taking(undo.stored, _fields(["floating_ip", "egress_nat"])))
         node.stored = node.stored.taking(undo.stored, fields)
         node.rules = node.rules.taking(undo.rules, written)
         node.is_flushed = any(getattr(node.stored, name) and not getattr(node.rules, name)
