@@ -27,7 +27,9 @@ class PrintedCommands:
         text, playbook, options = world.printed[number]
         run = world.run(playbook, *options, typed=shlex.split(text))
         limit = hosts_of(" ".join(options), self._model.members)
-        strangers = run.count("ok").keys() - set(limit)
+        # A result also has the undo of an earlier run that is unfinished.
+        of_run = [host for host, node in self._model.nodes.items() if self._run_number(text) in node.runs]
+        strangers = run.count("ok").keys() - {*limit, *of_run}
         demand(not strangers, 10, f"the command contacts {sorted(strangers)}, which were not in its run")
         if "metal.nodenet.rollback" in text:
             # A command can be for a part of its run, such as the first of two plays.
@@ -35,11 +37,15 @@ class PrintedCommands:
             world.counts[f"printed undo {outcome}"] += 1
         world.check_connections(3)
 
+    def _run_number(self, text):
+        """Return the run that a command undoes. A run that has changed no node has no number."""
+        named = re.search(r"nodenet_rollback_run=(\S+)", text)
+        return named and self._model.run_ids.get(named[1])
+
     def _check_undo(self, text, run, limit):
         """docs/runbook.md, "Roll back or remove". Tell the model what the command must have done, and return that."""
         model = self._model
-        # A run that has changed no node has no number.
-        number = model.run_ids.get(re.search(r"nodenet_rollback_run=(\S+)", text)[1])
+        number = self._run_number(text)
         hosts = [host for host in model.members if host in limit]
         nodes = {host: model.nodes[host] for host in model.rules(hosts)}
         if any(number in node.displaced for node in nodes.values()):
