@@ -7,15 +7,17 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
+from ....module_utils.netfilter.nftables.egress_rules import KEEP
 from ....module_utils.reconcile.origin import Origin
 from ....module_utils.trace.compare.effects import Effect
 from ....module_utils.trace.compare.losses import Failure
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
+from ...common.report.values import first_of
 from ..judge.evidence import Outlook, is_retired
 from ..judge.verdict import Harm, Risk, Verdict
 from .causes import CausedChange, HostEdits
@@ -64,10 +66,18 @@ def _option_text(value: Any) -> str:
     return value if isinstance(value, str) else json.dumps(value).replace('"', "")
 
 
-def _source_lines(nodes: FleetNodes, hosts: Sequence[str]) -> list[EffectLine]:
+def _own_addresses(outlook: Outlook) -> Iterator[str]:
+    """Yield a line for each kind of address that only this node gets."""
+    sources = sorted({*outlook.after.get(EGRESS_ENTRIES, {}).values()} - {KEEP})
+    for title, addresses in (("floating IPs", outlook.after.get(FLOATING_IPS)), ("egress addresses", sources)):
+        if addresses:
+            yield f"{title}: {first_of(addresses)}"
+
+
+def _lines_of_hosts(lines: Mapping[str, Iterable[str]], hosts: Sequence[str]) -> list[EffectLine]:
     hosts_by_line: dict[str, list[str]] = defaultdict(list)
     for host in hosts:
-        for line in nodes.options.get(host, ()):
+        for line in lines.get(host, ()):
             hosts_by_line[line].append(host)
     return [EffectLine(line if len(own) == len(hosts) else f"{compact_hosts(own)}, {line}")
             for line, own in list(hosts_by_line.items())[:_MOST_SOURCE_LINES]]
@@ -91,7 +101,8 @@ def new_node_entries(nodes: FleetNodes, hosts: Mapping[str, HostEdits], outlooks
         warnings = [f"{entry.title}: {warning}" for entry in first_entries
                     if not set(entry.hosts).isdisjoint(its_hosts) for warning in entry.warnings]
         effects = [*effect_lines([row for rows in harmful.values() for row in rows], its_hosts),
-                   *_source_lines(nodes, its_hosts)]
+                   *_lines_of_hosts({host: _own_addresses(outlooks[host]) for host in its_hosts if host in outlooks},
+                                    its_hosts), *_lines_of_hosts(nodes.options, its_hosts)]
         yield Entry(EntryKind.NODE, _title(its_hosts), its_hosts, detail, ADDED, effects, warnings, names=its_hosts,
                     shows_hosts=False), harmful
 

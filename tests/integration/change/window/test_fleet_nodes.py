@@ -87,6 +87,8 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     agent = ("~", "node agent", "this version is installed", ["node3"])
     assert [hosts for *_head, hosts in others[:-1]] == [["node1", "node2"]] and others[-1] == agent
     assert saved(site)["verdict"]["result"] == "no loss"
+    egress = [{"from": "10.244.3.0/24", "address": "192.0.2.43", "announce": True}]
+    assert "egress addresses: 192.0.2.43" in site.review("--limit=node3", node_egress=egress).ok().stdout
     assert "Not read because of --limit: 2 hosts" in site.review("--limit=node3").ok().stdout
     assert heads(site) == [new, agent]
     site.write("--limit=node3").ok()
