@@ -4,8 +4,8 @@ bugfixes:
     with another source are deleted, also by healing and rollbacks. Those with an old ``nat_outgoing_address`` no longer
     stay until that address leaves the node. That also holds if a jump moves above the CNI's masquerading, and if a run
     removes an entry after a flush.
-  - Modules - a pod whose mapping has ``ports`` no longer sees the floating IP as the source of its connections to
-    its own Service or host port.
+  - Modules (can change rules) - a pod whose mapping has ``ports`` no longer sees the floating IP as the source of
+    its connections to its own Service or host port.
   - Roles - an address is in effect only if its replies come back. The review and the audit name replies that a second
     link drops, a source address on two nodes, an announcement on a node without its subnet, and an address on ``lo``
     for which its link does not answer. A run that begins one of the first three is a loss.
