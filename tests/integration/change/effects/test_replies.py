@@ -89,6 +89,9 @@ def egress(address, **keys):
                            "pod_networks": POOLS}}
 
 
+KEEP = egress("keep", to=["198.51.100.0/24"])
+
+
 def pool(address):
     return {"calico_masq": {"pools": [{"cidr": POOLS[0], "masquerade": True}], "nat_outgoing_address": address}}
 
@@ -199,7 +202,7 @@ def test_an_address_of_the_subnet_on_lo_gets_a_warning_if_the_link_does_not_answ
 def test_the_effect_is_unknown_on_a_node_with_an_ebpf_dataplane(nodes):
     assert set(EBPF_LINKS) == {link for cni in CNIS if "eBPF" in cni.hidden_in for link in cni.links}
     nodes.first.ip("link", "add", "cilium_host", "up", "type", "veth", "peer", "name", "cilium_net")
-    assert nodes.review(node1=egress("keep")) == (False, "the eBPF programs of Cilium are not evaluated")
+    assert nodes.review(node1=KEEP) == (False, "the eBPF programs of Cilium are not evaluated")
 
 
 def attach_tcx_program(link):
@@ -216,7 +219,7 @@ def attach_tcx_program(link):
     return program >= 0 and bpf(8, struct.pack("=III", socket.if_nametoindex(link), program, 46)) == 0
 
 
-@pytest.mark.parametrize("options", [egress("keep"), floating(FLOATING)], ids=["egress", "floating IP"])
+@pytest.mark.parametrize("options", [KEEP, floating(FLOATING)], ids=["egress", "floating IP"])
 def test_the_effect_is_unknown_behind_a_tcx_program(nodes, tmp_path, options):
     answer = tmp_path / "attached"
     nodes.first.run_inside(lambda: answer.write_text(str(attach_tcx_program("eth0"))))
