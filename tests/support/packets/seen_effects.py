@@ -60,6 +60,11 @@ class SeenEffects:
         """Yield the lines for which there are connections, of which none has the effect."""
         for entry in entries:
             for line in entry.effects:
+                if listed := re.fullmatch(r"floating IPs: (.*)", line.text):
+                    own = {address for address, (host, _pod) in self._new.floating.items() if host in entry.hosts}
+                    if {*listed[1].split(", ")} != own:
+                        yield f"the new node has {sorted(own)}: {line.text}"
+                    continue
                 words = next((words for words in _EFFECTS if re.search(words, line.text)), None)
                 yield from (f"no Service has {target}: {line.text}" for target in line.targets
                             if _frontend(target) not in self._frontends)
