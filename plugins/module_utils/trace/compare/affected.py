@@ -16,6 +16,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from ...netfilter.nftables.own_table import FIP_SNAT
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...netfilter.rules.compare import changed_rules
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Branch, Packets
@@ -90,7 +91,7 @@ class AffectedDestinations:
                 if chain in rehooked:
                     yield table, chain, [""]
                 elif one is not other and list(one) != list(other):
-                    yield table, chain, _differing(one, other)
+                    yield table, chain, _differing(one, other, has_overlaps=table == OWN_TABLE)
                 if self._changed_sets:
                     yield table, chain, self._with_changed_sets(table, one)
 
@@ -207,17 +208,21 @@ def matching(model: RuleTable, rule: str, destination: Destination) -> list[Bran
             for one in compiled.run(Branch(destination.packets, any_history=True)) if one.name != NO_MATCH]
 
 
-def _differing(before: Sequence[str], after: Sequence[str]) -> Sequence[str]:
+def _differing(before: Sequence[str], after: Sequence[str], has_overlaps: bool) -> Sequence[str]:
     """Return the rules that only one list has. Without any, return those between the first and the last that moves.
 
+    ``has_overlaps``: the first of several matching entries decides, so rules that move count beside other changes.
     The id of a rule of Felix depends on all rules above it, so ids are ignored.
     """
     old, new = ([_FELIX_ID.sub("", rule) if "cali:" in rule else rule for rule in rules] for rules in (before, after))
     removed, added = changed_rules(old, new)
-    if removed or added:
-        return [*removed, *added]
+    changed = [*removed, *added]
+    if changed and not has_overlaps:
+        return changed
+    common = {*old} & {*new}
+    old, new = ([rule for rule in rules if rule in common] for rules in (old, new))
     moved = [index for index, (mine, theirs) in enumerate(zip(old, new)) if mine != theirs]
-    return old[moved[0]:moved[-1] + 1] if moved else []
+    return [*changed, *old[moved[0]:moved[-1] + 1]] if moved else changed
 
 
 def _largest(destinations: Collection[Destination]) -> list[Destination]:
