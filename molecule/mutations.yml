@@ -267,7 +267,7 @@
   new: ""
 - what: A run writes while the guard of another run is armed
   scenario: commit_confirm
-  file: plugins/module_utils/agent/commit_confirm/guard.py
+  file: plugins/module_utils/agent/commit_confirm/writes.py
   old: "if armed.run_id != run_id:"
   new: "if False:"
 - what: The role node does not save the configuration
@@ -278,8 +278,8 @@
 - what: A rollback does not restore the rules
   scenario: node
   file: plugins/module_utils/agent/commit_confirm/rollback.py
-  old: "*guard.ROLLING_BACK)\n    restored = _restore(state_dir, plan, log)"
-  new: "*guard.ROLLING_BACK)\n    restored = []"
+  old: "[*_restore(state_dir, plan, log), *_describe_configurations(plan.configurations)]"
+  new: "[]"
 - what: All nodes are in one batch
   scenario: fleet
   file: plugins/plugin_utils/change/write/batches.py
@@ -362,20 +362,20 @@
 - what: A module ignores the guard of another run
   tests: tests/integration/change/guard/test_guard.py
   test: test_a_guard_refuses_all_other_runs
-  file: plugins/module_utils/agent/commit_confirm/guard.py
+  file: plugins/module_utils/agent/commit_confirm/writes.py
   old: "if armed.run_id != run_id:"
   new: "if False:"
 - what: A rollback restores nothing
   tests: tests/integration/change/guard/test_guard.py
   test: test_a_confirmed_run_can_still_be_rolled_back
   file: plugins/module_utils/agent/commit_confirm/rollback.py
-  old: "*guard.ROLLING_BACK)\n    restored = _restore(state_dir, plan, log)"
-  new: "*guard.ROLLING_BACK)\n    restored = []"
+  old: "[*_restore(state_dir, plan, log), *_describe_configurations(plan.configurations)]"
+  new: "[]"
 - what: A confirmation discards the snapshot
   tests: tests/integration/change/guard/test_guard.py
   test: test_a_confirmed_run_can_still_be_rolled_back
-  file: plugins/module_utils/agent/commit_confirm/confirm.py
-  old: "state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)"
+  file: plugins/module_utils/agent/commit_confirm/runs.py
+  old: "state_dir.link(tuple(run.snapshot), path)"
   new: "pass"
 - what: The playbook does not roll back after a failed probe
   tests: tests/integration/change/window/test_fleet_apply.py
@@ -435,8 +435,8 @@
   tests: tests/integration/change/window/test_failed_attempts.py
   test: test_only_the_id_undoes_the_run_before_a_refusal
   file: plugins/plugin_utils/change/write/last_command.py
-  old: "raise NothingWrittenError(_describe(last))"
-  new: "return fleet.newest()"
+  old: "    if not last.runs:\n"
+  new: "    if not last.runs:\n        return fleet.newest()\n"
 - what: The path of an expectation ends at its first node
   tests: tests/integration/change/expectations/test_expectation_paths.py
   test: test_each_node_and_address_of_a_path_counts
@@ -494,8 +494,8 @@
 - what: "Guard: a rollback restores the rules of a module that has only stored options"
   tests: tests/integration/change/guard/test_written_runs.py
   test: test_a_rollback_restores_no_rules_of_a_module_that_has_only_stored_options
-  file: plugins/module_utils/agent/commit_confirm/writes.py
-  old: " if self.modules.get(module, RULES) == RULES]"
+  file: plugins/module_utils/agent/commit_confirm/scope.py
+  old: " if run.modules.get(module) == RULES]"
   new: "]"
 - what: "Trials: a connection that was not tried again counts as working"
   tests: tests/unit/plugin_utils/test_trial_evidence.py

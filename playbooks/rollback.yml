@@ -16,8 +16,6 @@
   vars:
     fleet_playbook: rollback
     fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
-    fleet_dir: "{{ query('nodenet_variable', 'nodenet_dir')[0] }}"
-    fleet_state_dir: "{{ node_state_dir | default('/var/lib/nodenet') }}"
     nodenet_results_dir: nodenet-results
     nodenet_results_only: true
   tasks:
@@ -37,45 +35,5 @@
       nodenet_start:
       run_once: true
 
-    - name: Read the runs of the node
-      metal.nodenet.commit_guard:
-        state: gathered
-      vars:
-        nodenet_task_options:
-          state_dir: node_state_dir
-      register: fleet_status
-
-    - name: Select the run
-      nodenet_select_run:
-        run: "{{ query('nodenet_variable', 'nodenet_rollback_run')[0] }}"
-        dir: "{{ fleet_dir }}"
-        status_variable: fleet_status
-      run_once: true
-      register: fleet_selection
-
-    - name: Roll back
-      metal.nodenet.commit_guard:
-        state: rolled_back
-        run_id: "{{ fleet_selection.choices[inventory_hostname].run_id or omit }}"
-        undo_confirmed: true
-        takeover: "{{ node_takeover | default(false, true) }}"
-        state_dir: "{{ fleet_state_dir }}"
-      register: fleet_rollback
-      when: fleet_selection.choices[inventory_hostname].undo
-
-    - name: Record the outcome
-      nodenet_rolled_back:
-        choice: "{{ fleet_selection.choices[inventory_hostname] }}"
-        rollback: "{{ fleet_rollback }}"
-
-    - name: Look at what the rollback has done
-      when: fleet_selection.undoes | default(false) and not ansible_check_mode
-      block:
-        - name: Try the expected connections
-          nodenet_rolled_back:
-            tries: node
-
-        - name: Name those that fail
-          nodenet_rolled_back:
-            tries: controller
-          run_once: true
+    - name: Undo the run
+      ansible.builtin.import_tasks: ../roles/node/tasks/undo.yml

@@ -16,7 +16,23 @@ breaking_changes:
   - >-
     Change windows - After a successful play with ``include_role``, the rollback undoes nothing without
     ``nodenet_rollback_run``, and prints that command. Use ``roles`` or ``import_role`` to keep the plain rollback.
+  - >-
+    Change windows - The undo of an edit keeps the node's present endpoints, and leaves the other modules and nodes
+    alone. To go back to older objects, too, write their export. A rollback fails if a Service then leads to a pod that
+    has ended, and a repeated one writes nothing.
+  - >-
+    Change windows - ``remove`` is refused while connections use the Services that it ends, and so is a run that closes
+    node ports on localhost that are in use. Drain the node, or accept the name that the refusal prints.
+minor_changes:
+  - >-
+    Change windows - The undo of an edit stays valid through runs without edits, and through edits of other modules. A
+    node keeps its last five edits of each module, and migrates the files in ``guard`` to one record for each run.
 bugfixes:
+  - >-
+    Roles - An edit that takes a floating IP or an egress entry from its pod is refused also if that pod has restarted.
+  - >-
+    Roles - A pod on a node that lacks the address of its egress entry no longer keeps that node's Services from being
+    written. The run fails afterwards.
   - >-
     Roles - A deleted Service no longer stops a run if a Pod of another namespace has got the address of its endpoint.
   - >-

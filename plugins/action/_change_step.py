@@ -20,12 +20,14 @@ from ..plugin_utils.change.look.host_steps import HostSteps
 from ..plugin_utils.change.look.modules import NodeModules
 from ..plugin_utils.change.role.entry import HostEntry
 from ..plugin_utils.change.role.judging import PlayHosts, join_unchanged, summarise
+from ..plugin_utils.change.role.left_out import fail_left_out, failing_hosts
 from ..plugin_utils.change.role.looking import HostLook
 from ..plugin_utils.change.role.membership import is_left_out
 from ..plugin_utils.change.role.new_nodes import choose_hosts, read_offer
 from ..plugin_utils.change.role.protections import free_strategy
 from ..plugin_utils.change.role.request import REQUEST, RoleRequest
 from ..plugin_utils.change.role.rollout import batches_result, begin_turn, end_batch, write_alone
+from ..plugin_utils.change.role.undoing import Undo
 from ..plugin_utils.change.write.guarded import confirm_write, write_in_batch
 from ..plugin_utils.change.write.run_probe import run_probe
 from ..plugin_utils.change.write.running_batch import enter_of_batch, running_batch
@@ -57,6 +59,7 @@ class ActionModule(Step):
             "choose_offers": lambda: choose_hosts(self, self.variables, self._record.review),
             "read_offer": lambda host: read_offer(self, self.variables, host),
             "summarise": self._summarise, "refuse": self._refuse,
+            "fail_left_out": lambda: fail_left_out(self.host, self._hosts, self._task),
             "batches": lambda: batches_result(self._record.review, self._hosts.batch),
             "begin": lambda: begin_turn(self._modules, self._entry().with_current_objects),
             "choose_senders": self._choose_senders, "try_other": self._try_other,
@@ -64,6 +67,9 @@ class ActionModule(Step):
             "probe": self._probe, "checked": self._checked, "try": self._try,
             "confirm": lambda: confirm_write(self._modules), "undo": lambda failure: undo_write(self._modules, failure),
             "take_back": lambda: take_back(self._modules),
+            "read_runs": lambda: self._undo.read_runs(), "select_run": lambda: self._undo.select(),
+            "undo_run": lambda: self._undo.write(), "try_undone": lambda: self._undo.try_connections(),
+            "end_undo": lambda: self._undo.end(),
             "end_batch": lambda is_first=False: end_batch(self._record, self._task, self._hosts.batch, is_first)}
         if step not in steps:
             raise ValueError(f"step: {step!r} is not a step of the collection's own tasks")
@@ -79,6 +85,10 @@ class ActionModule(Step):
             raise ValueError('the task "Look at the node" has not run on this host. Run the whole role')
         set_timeout(self, self.host, settings.timeout)
         return NodeModules(HostSteps(self, self.variables.raw), self._record, settings)
+
+    @property
+    def _undo(self) -> Undo:
+        return Undo(self, self.variables)
 
     @property
     def _hosts(self) -> PlayHosts:
@@ -113,7 +123,7 @@ class ActionModule(Step):
         return shown_as_skipped() if self._record.error else join_unchanged(self._modules)
 
     def _summarise(self) -> dict[str, Any]:
-        return summarise(self._record, self._hosts)
+        return {**summarise(self._record, self._hosts), "left_out": failing_hosts(self._hosts)}
 
     def _refuse(self) -> dict[str, Any]:
         stop_unless_allowed(self.host, JournalStep.BATCH, self._task)

@@ -31,6 +31,7 @@ from .stored.formats import (
     ROLLBACK_SNAPSHOT,
     RUN_HISTORY,
     RUN_NOTES,
+    RUN_RECORDS,
     RUN_WRITES,
 )
 
@@ -48,7 +49,7 @@ APPLIED = "applied"
 PENDING = "pending"
 #: The armed guard and its snapshot.
 GUARD = "guard"
-#: The snapshot of the last confirmed run.
+#: The snapshots of the runs that can be undone.
 PREVIOUS = "previous"
 #: The options of the program that follows the cluster, its credentials, and the objects that it has followed.
 FOLLOW = "follow"
@@ -58,10 +59,10 @@ LOCK = "lock"
 LOG = "guard.log"
 
 #: The format of the JSON files in each folder, and of those that have their own.
-_FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
+_FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: ROLLBACK_SNAPSHOT,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY,
-                    "places.json": JUMP_PLACES,
+                    "places.json": JUMP_PLACES, "runs.json": RUN_RECORDS, "written.json": GUARD_RECORD,
                     "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS,
                     "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS, "left.json": LEFT_RULES,
                     "notes.json": RUN_NOTES}
@@ -173,6 +174,18 @@ class StateDir:
                              f"{error.strerror}") from None
         for folder in sorted({source[:-1], target[:-1]}):
             _sync(self.file(*folder))
+
+    def link(self, source: tuple[str, ...], target: tuple[str, ...], is_symbolic: bool = False) -> None:
+        """Give a file a second name, durably. That needs no space for data."""
+        self.create(*target[:-1])
+        try:
+            if is_symbolic:
+                os.symlink(os.path.relpath(self.file(*source), self.file(*target[:-1])), self.file(*target))
+            else:
+                os.link(self.file(*source), self.file(*target))
+        except OSError as error:
+            raise WriteError(f"{self.file(*target)} cannot be created: {error.strerror}") from None
+        _sync(self.file(*target[:-1]))
 
     def remove(self, *parts: str) -> bool:
         """Remove a file. Return whether it existed."""

@@ -15,9 +15,12 @@ author:
 description:
   - Protects a node from changes that make it unreachable. Arm a guard before a change and confirm it after you have
     tested the node. If the confirmation does not arrive in time, the node restores the previous rules by itself.
-  - A rollback restores the rules and sets of each module that has changed them since the guard was armed. Of a module
-    that has only stored its configuration, it restores only that. Rules that other programs have written in the
-    meantime are kept.
+  - The guard restores the rules and sets of each module that has changed them since it was armed. Of a module that
+    has only stored its configuration, it restores only that. Rules that other programs have written in the meantime
+    are kept.
+  - The undo of a confirmed run writes the earlier options of the modules that it has edited, with the node's present
+    objects. Without edits, it restores the rules of that time. It fails afterwards if a Service leads to a pod of this
+    node that has ended.
   - The rules of a running kube-proxy or Felix are left to it, unless O(takeover) is set, or the run has written them
     with C(takeover). After the confirmation, the latter counts only until that program restarts.
   - A run whose rules were left stays undoable. Roll it back again with O(run_id) and O(undo_confirmed), either with
@@ -40,7 +43,7 @@ options:
       - V(confirmed) keeps the changes and stops the timer. Ansible opens a new connection for this task, so a node that
         cannot be reached after the change is not confirmed.
       - V(rolled_back) rolls back the run O(run_id), or the run whose guard is armed. If no guard is armed and O(run_id)
-        is not set, it restores the state before the last confirmed run that changed rules or options. A run that
+        is not set, it undoes the last confirmed run that changed rules or options, unless that is undone. A run that
         only stores newer objects or sets sysctls has nothing to undo after its confirmation.
       - V(gathered) returns the guard and the saved data of the node in RV(status), and its recent runs in RV(runs).
     type: str
@@ -54,8 +57,9 @@ options:
   undo_confirmed:
     description:
       - Whether O(state=rolled_back) also undoes the run O(run_id) after its confirmation. The task fails if a later run
-        with a guard has changed the node or is still armed. A node that the run has not changed stays as it is.
-      - Later changes of the same modules without a guard are undone, too, and a warning names them. Read
+        with a guard is still armed, or has edited the same modules. A run without edits can be undone only until the
+        next change. A node that the run has not changed stays as it is.
+      - Later edits of the same modules without a guard are undone, too, and a warning names them. Read
         RV(since_last_run) first to avoid that.
     type: bool
     default: false
@@ -168,6 +172,24 @@ wrote:
   elements: str
   sample: [rules, sysctls]
   version_added: 0.12.0
+edited:
+  description: The modules that have got other options, entries or hand-written objects.
+  returned: for O(state=confirmed), if the guard was armed
+  type: list
+  elements: str
+  version_added: 0.15.0
+undoable:
+  description: The ids of the runs that the node can undo now.
+  returned: for O(state=gathered), and for O(state=confirmed) if the guard was armed
+  type: list
+  elements: str
+  version_added: 0.15.0
+dead_endpoints:
+  description: The endpoints whose pods have ended. The run is undone although the task fails.
+  returned: for O(state=rolled_back), if there are any
+  type: list
+  elements: str
+  version_added: 0.15.0
 restored:
   description: What the rollback restores, which are tables, sets and last-applied configurations.
   returned: for O(state=rolled_back)
@@ -182,8 +204,7 @@ not_restored:
   version_added: 0.5.0
 rules_before:
   description: The modules whose chains had rules before the run, whoever had written them. Chains that a kubelet also
-    fills do not count. It is null if the node no longer has the snapshot of the run, or if that lacks the tables of
-    nftables.
+    fills do not count. It is null if the node has no record of the run, or could not read the tables of nftables.
   returned: for O(state=confirmed) and O(state=rolled_back)
   type: list
   elements: str
@@ -234,6 +255,24 @@ runs:
       type: list
       elements: str
       version_added: 0.12.0
+    edited:
+      description: See RV(edited).
+      type: list
+      elements: str
+      version_added: 0.15.0
+    later_edit:
+      description: The run that must be undone before this one, or null.
+      type: str
+      version_added: 0.15.0
+    later_changes:
+      description: Like RV(since_last_run.changes), for a confirmed run that can be undone.
+      type: list
+      elements: dict
+      version_added: 0.15.0
+    was_confirmed:
+      description: Whether it was rolled back after its confirmation.
+      type: bool
+      version_added: 0.15.0
 own_rollbacks:
   description: The runs that the node has rolled back by itself, each with C(run_id) and C(reason). A run is listed
     until a real run of a role, or a task that arms a guard or rolls that run back, has reported it.

@@ -73,7 +73,8 @@ def outage(site, case, delay):
         wait_until(lambda: connects(site), "the rollback", 300, 0.02)
         seconds = time.monotonic() - start
         wait_until(lambda: not site.has_guards(), "the guard has ended")
-    assert "worked before the write" in site.fleet.read("state/node1/guard/last.json")["reason"], log.read_text()
+    assert "worked before the write" in site.fleet.read("state/node1/guard/runs.json")["runs"][-1]["reason"], (
+        log.read_text())
     shutil.rmtree(site.fleet.folder / "reports", ignore_errors=True)
     return seconds
 

@@ -21,10 +21,9 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.action._follow_configuration import configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import (
     guard,
-    left_rules,
     old_settings,
     own_trials,
-    run_notes,
+    runs,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing import confirmed_places
@@ -96,20 +95,18 @@ from upgrade.record import record, stored_files
 
 FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
-    "guard/history.json": formats.RUN_HISTORY, "log.json": formats.COMMAND_LOG,
-    "guard/later.json": formats.LATER_CHANGES,
-    "guard/system.json": formats.OLD_SETTINGS, "guard/writes.json": formats.RUN_WRITES,
-    "guard/trials.json": formats.OWN_TRIALS, "guard/left.json": formats.LEFT_RULES,
-    "guard/notes.json": formats.RUN_NOTES,
+    "guard/runs.json": formats.RUN_RECORDS, "log.json": formats.COMMAND_LOG,
+    "guard/system.json": formats.OLD_SETTINGS, "guard/trials.json": formats.OWN_TRIALS,
     "guard/places.json": formats.JUMP_PLACES,
     "result.json": formats.WRITE_RESULT, "runs/*": formats.WRITE_RESULT,
-    "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
+    "guard/*": formats.GUARD_RECORD, "previous/*": formats.ROLLBACK_SNAPSHOT, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES,
     "cache/versions.json": formats.CLUSTER_STAMPS, "versions-*": formats.SNAPSHOT_VERSIONS,
     "pods-*": formats.CLUSTER_PODS}
-#: test_command_log.py opens the files that releases have written.
-ONLY_READ = (formats.LAST_RUN, formats.FAILED_ATTEMPTS, formats.UNDONE_CHANGES)
+#: test_command_log.py and test_stored.py open the files that releases have written.
+ONLY_READ = (formats.LAST_RUN, formats.FAILED_ATTEMPTS, formats.UNDONE_CHANGES, formats.RUN_HISTORY,
+             formats.LATER_CHANGES, formats.LEFT_RULES, formats.RUN_NOTES, formats.RUN_WRITES)
 #: Keys of mappings whose own keys are data.
 BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules", "nodes",
            "stamps", "pods", "programs", "runs"}
@@ -171,12 +168,13 @@ def current_formats(folder):
         kind = next(one for pattern, one in FILES.items() if path.match(pattern))
         content = json.loads(gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes())
         assert content.get(kind.key) == kind.version, path
-        if kind is formats.WRITE_RESULT:
+        name = re.sub(r"^[0-9.]+json", "SINCE.json", path.name)
+        if kind in (formats.WRITE_RESULT, formats.RUN_RECORDS):
             # Its keys come from its types, below. A recording has only some of them.
             continue
         found[kind.name].update(keys(content, content.get("module", "")))
         found[kind.name].update(f"marker: {one[4]}" for one in content.get("markers", {}).get("rules", ()))
-        found[kind.name].add(f"file: {path.parent.name}/{re.sub('[0-9a-f]{64}', 'SHA256', path.name)}")
+        found[kind.name].add(f"file: {path.parent.name}/{re.sub('[0-9a-f]{64}', 'SHA256', name)}")
     # An agent cannot restore a configuration with a value that it does not know.
     found[formats.LAST_APPLIED.name].update(f"{name}: {' '.join(spec['choices'])}" for name, spec in {
         **ProxyParams.argument_spec(), **CalicoOptions.argument_spec(),
@@ -209,10 +207,7 @@ def current_formats(folder):
     found[formats.PLAN_VALUE.name].update(keys(content_of(value)))
     found[formats.OLD_SETTINGS.name].update(keys(saved_settings(StateDir(str(folder / "settings")))))
     left = StateDir(str(folder / "left"))
-    left_rules.note_left(left, "run", 1.5, ["kube_nat_chains"], guard.SNAPSHOT)
-    found[formats.LEFT_RULES.name].update(keys(json.loads(Path(left.file(*left_rules.LEFT)).read_text())))
-    note = run_notes.RunNote("run", 1.5, ["mark"], 2.5)
-    found[formats.RUN_NOTES.name].update(keys(formats.RUN_NOTES.stamp({"runs": [note._asdict()]})))
+    found[formats.RUN_RECORDS.name].update(runs.Run._fields)
     confirmed_places.note_rollback(left, {"ipv4 nat POSTROUTING": ["-j OTHER"]})
     found[formats.JUMP_PLACES.name] = {*json.loads(Path(left.file(*confirmed_places.PLACES)).read_text())}
     (folder / "follow").mkdir()

@@ -23,7 +23,9 @@ from .last_applied import Configuration
 from .last_input import forget_params
 from .result_cache import has_tables_of
 
-_RECORDS = ("explicit", "origins")
+#: See ``endpoint_pods.py``.
+ENDPOINTS = "endpoints"
+_RECORDS = ("explicit", "origins", ENDPOINTS)
 
 
 def last_configuration(state_dir: StateDir, module: str, guarded: bool = False) -> Configuration:

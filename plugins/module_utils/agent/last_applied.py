@@ -11,10 +11,11 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from ..cluster.lenient import mappings_among, value_at
 from ..felix.names import set_name
 from ..netfilter.nftables.model import NFT_FAMILIES
 from ..netfilter.rules.addresses import family_of
-from ..reconcile.states import BESIDE_FELIX, ModuleOptions
+from ..reconcile.states import BESIDE_FELIX, KEPT_INSIDE, ModuleOptions
 from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
 
@@ -33,8 +34,11 @@ _SINGLE_RUN: Params = {"remember": False, "guard": None, "expect_plan": None, "d
                        "run_addresses": None}
 #: These modules need ``allow_empty`` only for the run that removes their rules, so it is not stored either.
 _ALLOW_EMPTY_ONCE = ("floating_ip", "service_loop_block")
-#: The options with objects that change in a cluster without anybody's edit of the variables.
-_OF_CLUSTER = ("cluster", "services", "endpoint_slices", "hosts", "objects", "bgp_configuration", "named_pods")
+#: The options with objects that change in a cluster without anybody's edit, and the lists that can have such objects.
+_OF_CLUSTER = ("cluster", "named_pods")
+_OBJECT_LISTS = ("services", "endpoint_slices", "hosts", "objects", "pools", "bgp_configuration")
+#: These options only say how a run works.
+OF_PROCEDURE = ("allow_empty", "lock_timeout", "takeover", "verify")
 _GZIP_MAGIC = b"\x1f\x8b"
 
 
@@ -74,8 +78,19 @@ class Configuration(NamedTuple):
         """Return whether two configurations differ at most in the objects of the cluster."""
         if self.params is None or other.params is None:
             return False
-        return all(self.params.get(name) == other.params.get(name)
-                   for name in {*self.params, *other.params}.difference(_OF_CLUSTER))
+        names = {*self.params, *other.params}.difference(OF_PROCEDURE, cluster_options(self.params, other.params))
+        return all(self.params.get(name) == other.params.get(name) for name in names)
+
+    def with_objects_of(self, present: Configuration) -> Configuration:
+        """Return these options with the objects of a later configuration, as far as that has them."""
+        if self.params is None or present.params is None:
+            return self
+        result = self._replace(params=with_present_objects(self.params, present.params))
+        if self.params.get("cluster") and present.params.get("cluster"):
+            result = result.with_source_of(present)
+        if KEPT_INSIDE in (self.kept or {}) and (inside := (present.kept or {}).get(KEPT_INSIDE)):
+            result = result._replace(kept={**(self.kept or {}), KEPT_INSIDE: inside})
+        return result
 
     @property
     def is_beside_felix(self) -> bool:
@@ -164,6 +179,31 @@ class Configuration(NamedTuple):
             if not isinstance(found.get(key), kind):
                 raise StateError(f"{path} is damaged: {key} is {found.get(key)!r}")
         return cls(module, params, sha256, markers, explicit, found["kept"], found["generation"])
+
+
+def cluster_options(old: Mapping[str, Any], new: Mapping[str, Any]) -> list[str]:
+    """Return the options in which only the cluster makes two runs differ.
+
+    Objects with a ``resourceVersion`` come from the cluster, like those in a file. Others are written by hand.
+    """
+    lists = [name for name in _OBJECT_LISTS if old.get(name) is not None and new.get(name) is not None
+             and any(map(is_exported, (old[name], new[name])))]
+    return [*_OF_CLUSTER, *lists]
+
+
+def is_exported(objects: Any) -> bool:
+    """Return whether the value of an option has objects of the cluster."""
+    return any(value_at(item, "metadata", "resourceVersion") or value_at(item, "items")
+               for item in mappings_among(objects if isinstance(objects, list) else [objects]))
+
+
+def with_present_objects(old: Mapping[str, Any], new: Mapping[str, Any]) -> Params:
+    """Return old options with the objects of new ones. A pod that only the old entries name stays as it was."""
+    params = {**old, **{name: new[name] for name in cluster_options(old, new)
+                        if old.get(name) is not None and new.get(name) is not None}}
+    if old.get("named_pods") or new.get("named_pods"):
+        params["named_pods"] = {**(old.get("named_pods") or {}), **(new.get("named_pods") or {})}
+    return params
 
 
 def cluster_copy(state_dir: StateDir, sha256: str) -> str:

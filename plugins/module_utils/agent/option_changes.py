@@ -11,11 +11,11 @@ from typing import Any
 from ..option_table import AUTO
 from ..reconcile.origin import DERIVED, Origin
 from ..reconcile.states import ModuleOptions
-from .last_applied import Configuration
+from .last_applied import OF_PROCEDURE, Configuration
 from .last_input import OBJECT_OPTIONS
 
 #: Objects of the cluster, and options that only say how a run works.
-_NOT_LISTED = frozenset((*OBJECT_OPTIONS, "state", "allow_empty", "lock_timeout", "takeover", "verify"))
+_NOT_LISTED = frozenset((*OBJECT_OPTIONS, *OF_PROCEDURE, "state"))
 _FIRST = ("mode", "dataplane", "backend")
 
 
@@ -108,8 +108,8 @@ def earlier_values(table: type[ModuleOptions], before: Mapping[str, Any]) -> dic
     """Return old values, as :func:`option_changes` has them, in the form of a module's parameters."""
     specs, values = table.argument_spec(), {}
     for name, value in before.items():
-        if isinstance(value, dict):
-            # Rules show only some suboptions.
-            value = {**{key: spec.get("default") for key, spec in specs[name].get("options", {}).items()}, **value}
+        if "options" in specs[name]:
+            # Rules show only some suboptions. Without any value, the option would be detected.
+            value = {**{key: spec.get("default") for key, spec in specs[name]["options"].items()}, **(value or {})}
         values[name] = specs[name].get("default") if value is None else value
     return values

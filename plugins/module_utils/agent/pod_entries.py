@@ -4,7 +4,7 @@
 """The configurations whose rules change with the pods of the node, for the follower, healing and rollbacks.
 
 A task without ``remember`` stores no last-applied configuration. If its entries name pods, it leaves the same content
-in a runtime file, so that they follow these pods until the next reboot.
+in a runtime file, so that they follow these pods until the next reboot. So does one with a guard, for an undo.
 """
 
 from __future__ import annotations
@@ -63,16 +63,15 @@ def names_pods(configuration: Configuration | None) -> bool:
 
 def keep_until_reboot(state_dir: StateDir, old: Configuration, configuration: Configuration, options: RunOptions,
                       before_write: Callable[[], None]) -> bool:
-    """Leave entries that name pods to the follower, except in check mode. Return True if they are new to it.
+    """Keep a configuration that names pods, or that an undo may need. Return True if pods are new to the follower.
 
     It is for a task without ``remember`` on a node without a last-applied configuration. ``old``: the one in force.
     """
-    if not (names_pods(old) or names_pods(configuration)):
+    has_pods = names_pods(old) or names_pods(configuration)
+    if not (has_pods or options.guard or old.params):
         return False
-    new = configuration if names_pods(configuration) else Configuration(configuration.module, None)
-    if options.state == "absent" and options.families:
-        new = old.without_families(options.families)
-    is_new = not old.has_same_options(new)
+    new = old.without_families(options.families) if options.state == "absent" and options.families else configuration
+    is_new = has_pods and not old.has_same_options(new)
     if options.check_mode:
         return is_new
     if is_new:
@@ -83,11 +82,9 @@ def keep_until_reboot(state_dir: StateDir, old: Configuration, configuration: Co
     return is_new
 
 
-def record_pods(state_dir: StateDir, configuration: Configuration, context: RunContext) -> None:
+def record_pods(configuration: Configuration, context: RunContext) -> None:
     """Bring the runtime files about pods and announcements up to date, after a run that has applied a configuration."""
     module, options = configuration.module, context.options
-    if options.remember:
-        write_unstored(state_dir, Configuration(module, None))
     # A run without changes has not written the note.
     note_addresses(module, (configuration.markers or {}).get(ANNOUNCED, ()), context.families())
     if options.state == "absent":
@@ -101,8 +98,8 @@ def pod_configurations(state_dir: StateDir) -> list[Configuration]:
     """Return the configurations in force whose rules depend on pods or addresses. Raises ``StateError``."""
     in_force = {configuration.module: configuration for configuration in configurations_in_force(state_dir)}
     configurations = [in_force.get(module) or read_unstored(state_dir, module) for module in POD_MODULES]
-    return [configuration for configuration in configurations if configuration.params is not None
-            and (read_pod_record(configuration.module) or names_pods(configuration))]
+    return [configuration for configuration in configurations if names_pods(configuration)
+            or (configuration.module in in_force and read_pod_record(configuration.module))]
 
 
 def needs_follower(state_dir: StateDir) -> bool:

@@ -29,7 +29,7 @@ from ..reconcile.states import ModuleOptions, RunOptions
 from ..state_dir import PENDING, StateDir
 from ..stored.format import StateError
 from . import last_applied
-from .commit_confirm import guard, later_changes, left_rules, writes
+from .commit_confirm import guard, runs, writes
 from .commit_confirm.confirm import finish_confirmation
 from .contradictions import check_left_out_families
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
@@ -60,6 +60,7 @@ from .pod_entries import (
     read_unstored,
     record_pods,
     unfollowed_warnings,
+    write_unstored,
 )
 from .result_cache import ResultCache, is_cacheable
 from .taken_over import has_other_objects, options_before
@@ -93,7 +94,7 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
         if has_follower and not options.check_mode:
             followed = followed_input(state_dir, module.name, params.cluster_read_at)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
-        with later_changes.withdrawn_if_undone(state_dir, module.name):
+        with writes.keeping_notes(state_dir, module.name):
             return _Session(module, params, earlier, state_dir, context, followed).run()
 
 
@@ -112,7 +113,7 @@ class _Session:
         self._stored = last_configuration(state_dir, module.name, task.guard is not None)
         #: The configuration that the rules belong to, also if no task has stored it.
         self._in_force = self._stored
-        if self._stored.params is None and module.name in POD_MODULES:
+        if self._stored.params is None:
             self._in_force = read_unstored(state_dir, module.name)
         warnings = [followed.warning] if followed.warning else []
         self._followed = followed
@@ -137,8 +138,6 @@ class _Session:
         #: The result of the module's ``input_check``. None until ``_build`` has run.
         self._plan_check: PlanCheck | None = None
         self._changes_rules = False
-        #: Whether the run changes rules or options without a guard.
-        self._is_later_change = False
         #: Whether the node keeps an older cluster file, because that gives the same rules.
         self._keeps_cluster = False
         #: In a handover to the follower: the old values of the changed options, if they are known.
@@ -150,8 +149,6 @@ class _Session:
     def run(self) -> RunResult:
         """Compare or write the rules, and store what later runs need."""
         result = result_of_run(replace(self._detection, objects=None), self._context, self._carry_out)
-        if self._is_later_change:
-            left_rules.note_replaced(self._state_dir, self._module.name)
         return result._replace(is_followed=self._followed_objects is not None, older_objects=self._older_objects,
                                last_stamp=self._last_stamp)
 
@@ -281,7 +278,7 @@ class _Session:
 
     def _before_plan(self) -> None:
         """Prepare to carry out a plan. Without changes of rules, it only deletes flows."""
-        self._before_write(writes.RULES if self._changes_rules else writes.OBJECTS)
+        self._before_write(runs.RULES if self._changes_rules else runs.OBJECTS)
 
     def _before_write(self, kind: str) -> None:
         """Raise ``StateError`` if this run must not change the node. Otherwise note what it writes."""
@@ -296,14 +293,9 @@ class _Session:
             check_agent(self._state_dir)
         if self._is_guarded:
             _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
-        guard.begin_write(self._state_dir, self._options.guard)
-        if self._is_guarded:
-            writes.note_module(self._state_dir, self._module.name, kind, self._options.takeover,
-                               self._params.beside_felix)
-            guard.note_written(self._state_dir, self._module.name)
-        elif kind != writes.OBJECTS:
-            later_changes.note(self._state_dir, self._module.name)
-            self._is_later_change = True
+        writes.begin_write(self._state_dir, self._options.guard, writes.ModuleWrite(
+            self._module.name, kind, not self._in_force.has_same_options(self._configuration), self._options.takeover,
+            self._params.beside_felix))
 
     def _with_review(self, result: RunResult) -> RunResult:
         # The rules of a followed node have the endpoints that the run has.
@@ -353,13 +345,13 @@ class _Session:
         if self._followed.warning and self._followed_objects is None and result.changed:
             self._configuration = self._configuration._replace(generation=self._stored.generation + 1)
         if self._detection.changes_entries and not options.check_mode:
-            self._before_write(writes.OPTIONS)
+            self._before_write(runs.OPTIONS)
         if options.remember:
             self._remembered = self._store()
         else:
             self._remembered = self._stored.params is None and keep_until_reboot(
                 self._state_dir, self._in_force, self._configuration, options,
-                partial(self._before_write, writes.RULES))
+                partial(self._before_write, runs.RULES))
         if not options.check_mode:
             self._record()
             if self._places and result.plans:
@@ -383,8 +375,15 @@ class _Session:
         detection, stored = self._detection, self._stored
         # Only the stored file is certain to stay in the cache.
         task = with_stored_cluster(self._task, stored, self._state_dir) if self._keeps_cluster else self._task
+        if self._options.remember:
+            write_unstored(self._state_dir, Configuration(stored.module, None))
         if stored.module in POD_MODULES:
-            record_pods(self._state_dir, self._configuration, self._context)
+            record_pods(self._configuration, self._context)
+        if self._module.has_services and self._changes_rules and (self._options.remember or self._is_guarded):
+            # A task that stores nothing loads no code for pods.
+            from .endpoint_pods import note_endpoint_pods
+
+            note_endpoint_pods(self._configuration)
         record_run(stored.module, detection)
         record_input(stored.module, task, detection.params)
         if self._followed_objects is None:
@@ -405,8 +404,8 @@ class _Session:
             return False
         if not options.check_mode:
             # The follower can write the rules for other entries before the run is rolled back.
-            kind = writes.RULES if names_pods(self._in_force) or names_pods(configuration) else writes.OPTIONS
-            self._before_write(writes.OBJECTS if self._stored.has_same_options(configuration) else kind)
+            kind = runs.RULES if names_pods(self._in_force) or names_pods(configuration) else runs.OPTIONS
+            self._before_write(runs.OBJECTS if self._stored.has_same_options(configuration) else kind)
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
 

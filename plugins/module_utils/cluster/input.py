@@ -16,10 +16,10 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from glob import glob
 from typing import Any
 
 from ..messages import short_repr
-from ..netfilter.nftables.own_table import PREFIXES
 from ..reconcile.states import ModuleOptions
 from ..runtime_files import UNSTORED, runtime_path
 from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, GUARD, PENDING, PREVIOUS, StateDir
@@ -180,7 +180,7 @@ def remove_old_copies(state: StateDir, sha256: str) -> None:
 
 
 def _files_with_hashes(state: StateDir) -> Iterator[str]:
-    yield from filter(os.path.exists, (runtime_path(UNSTORED.format(module)) for module in PREFIXES))
+    yield from glob(runtime_path(UNSTORED.format("*")))
     for top in _USERS:
         for folder, _folders, files in os.walk(state.file(top), onerror=_raise_unless_missing):
             for name in files:

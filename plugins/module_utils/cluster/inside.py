@@ -18,10 +18,8 @@ from typing import Any, NamedTuple
 from ..messages import short_repr
 from ..netfilter.rules.addresses import family_of, parse_address, parse_network
 from ..reconcile.context import RunContext
+from ..reconcile.states import KEPT_INSIDE
 from .lenient import list_or_empty, mappings_among, value_at
-
-#: The key in ``Configuration.kept``.
-KEPT_INSIDE = "inside"
 
 
 class ClusterAddresses(NamedTuple):

@@ -5,8 +5,8 @@
 
 The summary reads the result. A verdict takes a loss for that of an edit unless the result shows another cause.
 
-The repair of drift comes first, then each option, then the Services, pools, floating IPs and blocked ranges. An effect
-that needs two edits belongs to the later one. Without a record of the last run, drift looks like an edit.
+``patches.py`` has the order of the steps. An effect that needs two of them belongs to the later one. Without a record
+of the last run, drift looks like an edit.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import ANY, Ranges, RangesIndex, intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, entries_in, plans_on
-from .patches import DRIFT, OBJECTS, OPTION, STATE, UNRECORDED, ModuleHistory, Patch, in_order
+from .patches import DRIFT, OPTION, STATE, WITH_OBJECTS, ModuleHistory, Patch, in_order
 from .service_losses import service_losses
 
 #: After so many seconds, no effect gets a cause.
@@ -139,7 +139,7 @@ class _Search:
         planned = list(self._plan(again, patches))
         self.result["stray_rules"] = _stray_rules(first, planned)
         self.result["edited_entries"] = [[patch.run[0].name, entry] for step in planned for patch in step.patches
-                                         if patch.kind in (OBJECTS, UNRECORDED) for entry in step.entries.all]
+                                         if patch.kind in WITH_OBJECTS for entry in step.entries.all]
         only_patch = planned[0].patches[0] if sum(len(step.patches) for step in planned) == 1 else None
         # The pods that have left an egress entry are no drift, although its last input no longer gives them a rule.
         if only_patch and only_patch.kind in (DRIFT, STATE, OPTION) and not _may_lose_pods(only_patch):
@@ -166,7 +166,7 @@ class _Search:
         self.result["service_count"] = _count_services(new)
         old = None
         if history.old_objects is not None:
-            old = items_in(history.old_objects) if history.has_edited_objects else new
+            old = items_in(history.old_objects) if history.has_other_objects else new
             self._compare_services(old, new)
         elif has_no_rules([change.before for change in self._whole.changes]):
             self.result["first_services"] = _count_services(new)
@@ -231,7 +231,7 @@ class _Search:
         egress = list(filter(source_name_of, change.get("entries", ())))
         if _may_lose_pods(patch):
             return [entry for entry in egress if entry in content.comparison.judge.sources.before.entries]
-        if patch.kind not in (OBJECTS, UNRECORDED):
+        if patch.kind not in WITH_OBJECTS:
             return []
         if patch.run[0].name == EGRESS_MODULE:
             return egress

@@ -109,7 +109,7 @@ def _run(options: argparse.Namespace) -> bool:
     # The healer runs often, so each command imports only what it needs.
     state_dir = StateDir(options.state_dir)
     if options.command == "status":
-        from ..agent.commit_confirm.guard import status
+        from ..agent.commit_confirm.history import status
 
         sys.stdout.write(json.dumps(status(state_dir), indent=2, sort_keys=True) + "\n")
         return True

@@ -7,21 +7,22 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ..agent.commit_confirm import guard, history, later_changes, left_rules, own_trials, rollback, run_notes, writes
+from ..agent.commit_confirm import guard, own_trials, rollback, runs
 from ..agent.commit_confirm.agent_check import check_guard
 from ..agent.commit_confirm.arming import arm
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
-from ..agent.commit_confirm.rules_before import read_rules_before
+from ..agent.commit_confirm.history import History, describe_later, last_outcome, status, why_not_armed
 from ..agent.commit_confirm.steps import diff_steps
 from ..agent.installed_agent import check_agent
 from ..agent.lock import locked
+from ..messages import join_first
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.process import run_to_completion
 from ..option_table import option
@@ -78,9 +79,15 @@ def run(options: GuardOptions, warn: Warn) -> Result:
                          "seconds.")
     check_numbers(options.lock_timeout, options.diff_limit)
     options.directory.check_versions()
-    result = _STATES[options.state](options, warn)
-    if result.get("changed") and options.state != "armed" and not options.check_mode:
-        follow_pods_if_needed(options.state_dir, warn)
+    result: Result = {}
+    try:
+        result = _STATES[options.state](options, warn)
+    except ReconcileError as error:
+        result = error.details
+        raise
+    finally:
+        if result.get("changed") and options.state != "armed" and not options.check_mode:
+            follow_pods_if_needed(options.state_dir, warn)
     return result
 
 
@@ -108,12 +115,12 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
         return {"changed": True, "guard": new.as_result(state_dir)}
 
 
-def _tell_rollbacks(options: GuardOptions, run_id: str = "") -> list[run_notes.RunNote]:
+def _tell_rollbacks(options: GuardOptions, run_id: str = "") -> list[runs.Run]:
     """Return the rollbacks that no command has reported, of one run or of all. No later command reports them."""
-    notes = [note for note in run_notes.untold(options.directory) if run_id in ("", note.run_id)]
+    notes = [note for note in runs.untold(options.directory) if run_id in ("", note.run_id)]
     if not options.check_mode:
         with contextlib.suppress(StateError):
-            run_notes.note_told(options.directory, notes)
+            runs.note_told(options.directory, notes)
     return notes
 
 
@@ -125,162 +132,149 @@ def _confirm(options: GuardOptions, warn: Warn) -> Result:
             try_to_finish_confirmation(state_dir, warn)
         current = guard.read_armed(state_dir)
         if current is None or current.run_id != run_id:
-            if guard.last_outcome(state_dir, run_id)[0] == guard.CONFIRMATION:
-                return {"changed": False, "rules_before": _rules_before_ended_run(options)}
+            if last_outcome(state_dir, run_id).get("outcome") == runs.CONFIRMED:
+                return {"changed": False, "rules_before": _rules_before(options)}
             raise StateError(_why_not_armed(options, current))
         if not options.check_mode:
             confirm(state_dir, current)
-        # This comes after the deciding step, so that a large snapshot cannot let the guard expire.
-        rules_before = read_rules_before(state_dir, guard.SNAPSHOT)
-        if not options.check_mode:
             try_to_finish_confirmation(state_dir, warn)
-        return {"changed": True, "guard": current.as_result(state_dir), "rules_before": rules_before,
-                "wrote": writes.read(state_dir, run_id, current.since).kinds()}
+        run = runs.of_guard(state_dir, current)
+        result = {"changed": True, "guard": current.as_result(state_dir), "rules_before": run.rules_before,
+                  "wrote": run.kinds(), "edited": list(run.edited)}
+        with contextlib.suppress(StateError):
+            result["undoable"] = History(state_dir).undoable()
+        return result
 
 
-def _rules_before_ended_run(options: GuardOptions) -> list[str] | None:
-    """Return ``rules_before`` of a run without a guard; None if the node no longer has its snapshot."""
-    state_dir = options.directory
+def _rules_before(options: GuardOptions) -> Sequence[str] | None:
     with contextlib.suppress(StateError):
-        if run := history.with_left_rules(state_dir, options.run):
-            return read_rules_before(state_dir, left_rules.snapshot_path(run.run_id, run.since))
-        runs = [run for run in history.read(state_dir) if run.run_id == options.run]
-        # During a confirmation, the snapshot can still be that of the run before.
-        if history.last_change(history.read(state_dir)) in runs[-1:] and not state_dir.exists(*guard.CONFIRMED):
-            return read_rules_before(state_dir, guard.PREVIOUS_SNAPSHOT)
+        if run := runs.newest(runs.read(options.directory), options.run):
+            return run.rules_before
     return None
 
 
 def _roll_back(options: GuardOptions, warn: Warn) -> Result:
-    """Undo the run that is armed, the last confirmed one, or the rules that an earlier rollback has left."""
+    """Undo the run that is armed, a confirmed one, or the rules that an earlier rollback has left."""
     state_dir = options.directory
     messages: list[str] = []
     with _lock(options, _blockers(options, lambda armed: options.run in ("", armed.run_id), messages.append)):
         if not options.check_mode:
             try_to_finish_confirmation(state_dir, warn)
-            # The snapshot of the last confirmed run may not be in its place yet.
             if options.may_undo_confirmed and state_dir.exists(*guard.CONFIRMED):
                 guard.check_recorded(state_dir)
         current = guard.read_armed(state_dir)
-        is_armed = current is not None and current.run_id == options.run
-        if not options.run or is_armed or (options.undo_confirmed and _is_last_change(options, current)):
-            return _roll_back_run(options, current, warn, messages)
-        _tell_rollbacks(options, options.run)
-        if left := _run_with_left_rules(options, current):
-            return {**_roll_back_left(options, left, warn, messages), **_own_reason(options)}
-        return _not_rolled_back(options, current)
+        if current is not None and options.run in ("", current.run_id):
+            plan = partial(rollback.plan_rollback, state_dir, current, options.lock_timeout, takeover=options.takeover)
+            write = partial(rollback.roll_back, state_dir, current, guard.REQUESTED, lock_timeout=options.lock_timeout,
+                            takeover=options.takeover)
+            return {"rules_before": runs.of_guard(state_dir, current).rules_before,
+                    **_carry_out(options, rollback.again_after_hang(plan, messages.append), write, warn, messages),
+                    "changed": True, "guard": current.as_result(state_dir)}
+        if options.run:
+            _tell_rollbacks(options, options.run)
+        history = History(state_dir)
+        run = _ended_run(options, history, current)
+        result = _undo(options, history, run, warn, messages) if run else _not_rolled_back(options, current)
+        return {**result, **_own_reason(options)}
 
 
-def _roll_back_run(options: GuardOptions, current: ArmedGuard | None, warn: Warn, messages: list[str]) -> Result:
-    """Undo the run that is armed, or else the last confirmed one."""
+def _ended_run(options: GuardOptions, history: History, current: ArmedGuard | None) -> runs.Run | None:
+    """Return the run to undo; None if there is nothing to do. Raises ``StateError`` if something is in the way."""
     state_dir = options.directory
-    plan = _plan(options, current, warn, messages.append)
-    restored = plan.describe()
-    concerns_left_rules = plan.left_modules or state_dir.exists(*left_rules.LEFT)
-    if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir) or concerns_left_rules):
-        _carry_out(options, current, bool(restored), messages)
-        if guard.is_unfinished(state_dir):
-            warn(f"the node is rolled back, but cannot record that in {state_dir.path}. Check that the disk is "
-                 "neither full nor read-only. Until then, no run can write.")
-    return {**_result_of(plan, options, messages), "changed": bool(restored or current),
-            "guard": current.as_result(state_dir) if current else None}
-
-
-def _run_with_left_rules(options: GuardOptions, current: ArmedGuard | None) -> history.Run | None:
-    """Return the run if this task can restore its left rules. Raises ``StateError`` if something is in the way."""
-    state_dir = options.directory
-    run = history.with_left_rules(state_dir, options.run)
-    if run is None:
-        return None
+    run = runs.newest(history.runs, options.run) if options.run else history.last_change
+    if not (run or options.run):
+        raise StateError("there is no previous state to roll back to: no run that changed this node was confirmed")
     # Without this option, the task is the answer to a failure, which may come after the next run has begun.
-    if not options.undo_confirmed and (run.outcome == history.UNDONE or guard.is_unfinished(state_dir)):
+    if run is None or not (options.may_undo_confirmed
+                           or (run.outcome == runs.ROLLED_BACK and not guard.is_unfinished(state_dir))):
+        return None
+    if run.outcome == runs.CONFIRMED and run.is_change:
+        _check_undoable(history, run)
+    elif not history.open_modules(run):
         return None
     if current is not None:
         raise StateError(guard.guarded_by(state_dir, current))
-    guard.check_no_rollback(state_dir)
+    if rollback.interrupted_undo(state_dir, history) not in (None, run):
+        guard.check_no_rollback(state_dir)
     return run
 
 
-def _roll_back_left(options: GuardOptions, run: history.Run, warn: Warn, messages: list[str]) -> Result:
-    """Restore the rules that an earlier rollback of the run has left to kube-proxy or Felix."""
-    state_dir = options.directory
+def _check_undoable(history: History, run: runs.Run) -> None:
+    if not run.snapshot:
+        raise StateError(f"run_id: run {run.run_id} cannot be undone, because later runs have changed the node, and "
+                         "the state before it is gone.")
+    if later := history.later_edit(run):
+        raise StateError(f"run_id: run {run.run_id} cannot be undone, because run {later.run_id} has edited "
+                         f"{', '.join(sorted({*run.edited} & {*later.edited}))} since. Undo that run first.")
+
+
+def _undo(options: GuardOptions, history: History, run: runs.Run, warn: Warn, messages: list[str]) -> Result:
+    """Undo a run that has ended. Raises ``ReconcileError`` afterwards if clients have dead endpoints."""
+    state_dir, is_confirmed = options.directory, run.outcome == runs.CONFIRMED
     plan = rollback.again_after_hang(
-        partial(rollback.plan_left, state_dir, run, options.lock_timeout, options.takeover), messages.append)
-    _warn_about_programs(plan, warn)
-    if plan.restored_modules and not options.check_mode:
-        def undo(log: Warn) -> bool:
-            rollback.again_after_hang(
-                partial(rollback.roll_back_left, state_dir, run, log, options.lock_timeout, options.takeover), log)
-            return True
-
+        partial(rollback.plan_undo, state_dir, history, run, options.lock_timeout, options.takeover), messages.append)
+    if is_confirmed:
+        _warn_about_later_changes(options, history, run, warn)
+    if not options.check_mode:
         check_agent(state_dir)
-        try:
-            run_to_completion(undo, messages.append)
-        except NetfilterError as error:
-            raise ReconcileError(str(error), {"changed": bool(plan.describe()), "messages": messages}) from None
-    return {**_result_of(plan, options, messages), "changed": bool(plan.restored_modules), "guard": None}
+
+    def write(log: Warn) -> None:
+        rollback.again_after_hang(partial(rollback.undo, state_dir, run, log, options.lock_timeout, options.takeover),
+                                  log)
+
+    result = {"changed": bool(plan.describe() if is_confirmed else plan.restored_modules), "guard": None,
+              "rules_before": run.rules_before, **_carry_out(options, plan, write, warn, messages)}
+    if plan.dead_endpoints:
+        raise ReconcileError(f"the run {'would be' if options.check_mode else 'is'} undone, but "
+                             f"{join_first(plan.dead_endpoints, 5)}. Restore the old variables, export the cluster "
+                             "again, and write that.", {**result, "dead_endpoints": list(plan.dead_endpoints)})
+    return result
 
 
-def _result_of(plan: rollback.RollbackPlan, options: GuardOptions, messages: list[str]) -> Result:
-    return {"restored": plan.describe(), "not_restored": list(plan.not_restored), "rules_before": plan.rules_before,
-            "rules_left": bool(plan.left_modules), "diff": diff_steps(plan.steps, options.diff_limit),
-            "messages": messages}
+def _warn_about_later_changes(options: GuardOptions, history: History, run: runs.Run, warn: Warn) -> None:
+    """Warn if the undo of a confirmed run takes back more than that run, or is not that of the newest one."""
+    if undone := [describe_later(change) for change in history.later_result(run) if change["in_rollback"]]:
+        warn(f"the rollback also undoes later changes without a guard: {', '.join(undone)}.")
+    for passed in [] if options.run else [later for later in history.after(run) if later.kinds()][-1:]:
+        warn(f"the rollback passes over the later run {passed.run_id}, which has written only "
+             f"{' and '.join(passed.kinds())}.")
+    if not run.has_all_later:
+        warn("an earlier release has confirmed this run, and has not noted later tasks without remember. If such "
+             "a task has changed the rules of the same modules, the rollback undoes that, too.")
 
 
-def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Warn) -> rollback.RollbackPlan:
-    """Return the plan of a rollback, and warn about kube-proxy and Felix."""
-    def make_plan() -> rollback.RollbackPlan:
-        if current is None:
-            return rollback.plan_previous(options.directory, options.lock_timeout, options.takeover)
-        return rollback.plan_rollback(options.directory, current, options.lock_timeout, takeover=options.takeover)
-
-    plan = rollback.again_after_hang(make_plan, log)
-    if current is None:
-        _warn_about_later_changes(options, warn)
-    _warn_about_programs(plan, warn)
-    return plan
-
-
-def _warn_about_programs(plan: rollback.RollbackPlan, warn: Warn) -> None:
+def _carry_out(options: GuardOptions, plan: rollback.RollbackPlan, write: Callable[[Warn], None], warn: Warn,
+               messages: list[str]) -> Result:
+    """Roll back, except in check mode, and return what the result says about that. Raises ``NetfilterError``."""
+    state_dir = options.directory
     for sentence in (*plan.not_restored, *plan.warnings):
         warn(f"{sentence}.")
+    result = {"restored": plan.describe(), "not_restored": list(plan.not_restored), "messages": messages,
+              "rules_left": bool(plan.left_modules), "diff": diff_steps(plan.steps, options.diff_limit)}
+    if options.check_mode:
+        return result
 
+    def complete(log: Warn) -> bool:
+        write(log)
+        return True
 
-def _warn_about_later_changes(options: GuardOptions, warn: Warn) -> None:
-    """Warn if the rollback of the last confirmed run undoes more than that run, or is not that of the newest one."""
-    # A damaged history must not stop a rollback.
-    with contextlib.suppress(StateError):
-        later = later_changes.as_result(options.directory)
-        if undone := [later_changes.describe(change) for change in later["changes"] if change["in_rollback"]]:
-            warn(f"the rollback also undoes later changes without a guard: {', '.join(undone)}.")
-        for passed in [] if options.run else history.without_undo(options.directory)[-1:]:
-            warn(f"the rollback passes over the later run {passed.run_id}, which has written only "
-                 f"{' and '.join(passed.kinds())}.")
-        if not later["is_complete"]:
-            warn("an earlier release has confirmed this run, and has not noted later tasks without remember. If such "
-                 "a task has changed the rules of the same modules, the rollback undoes that, too.")
-
-
-def _carry_out(options: GuardOptions, current: ArmedGuard | None, differs: bool, messages: list[str]) -> None:
-    """Roll back. ``differs``: the plan restores something. Raises ``NetfilterError``."""
-    state_dir = options.directory
-    if current is None:
-        check_agent(state_dir)
     try:
         # In a process of its own, so that the rollback is completed even if this module is killed.
-        run_to_completion(lambda log: _undo(options, current, log), messages.append)
+        run_to_completion(complete, messages.append)
     except NetfilterError as error:
         # The other families may have been restored.
-        has_begun = current is not None or guard.is_rolling_back(state_dir)
-        raise ReconcileError(str(error), {"changed": differs and has_begun, "messages": messages}) from None
+        raise ReconcileError(str(error), {"changed": bool(plan.describe()) and guard.is_unfinished(state_dir),
+                                          "messages": messages}) from None
+    if guard.is_unfinished(state_dir):
+        warn(f"the node is rolled back, but cannot record that in {state_dir.path}. Check that the disk is neither "
+             "full nor read-only. Until then, no run can write.")
+    return result
 
 
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
     """Return the status of the node."""
-    return {"changed": False, "status": guard.status(options.directory), "runs": history.as_result(options.directory),
-            "since_last_run": later_changes.as_result(options.directory), "clock": time.time(),
-            "own_rollbacks": [{"run_id": note.run_id, "reason": note.reason}
-                              for note in run_notes.untold(options.directory)]}
+    return {"changed": False, "status": status(options.directory), "clock": time.time(),
+            **History(options.directory).as_result()}
 
 
 _STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {
@@ -307,47 +301,23 @@ def _lock(options: GuardOptions, while_waiting: Callable[[], None] = lambda: Non
 def _why_not_armed(options: GuardOptions, current: ArmedGuard | None) -> str:
     if current:
         return guard.guarded_by(options.directory, current)
-    return guard.why_not_armed(options.directory, options.run)
-
-
-def _is_last_change(options: GuardOptions, current: ArmedGuard | None) -> bool:
-    """Return True if the run is the last confirmed one. Raises ``StateError`` if a later run is in the way."""
-    runs = history.read(options.directory)
-    change = history.last_change(runs)
-    if change is None or not any(run.run_id == options.run and run.outcome == guard.CONFIRMATION for run in runs):
-        return False
-    if change.run_id != options.run:
-        raise StateError(f"run_id: run {options.run} cannot be undone, because run {change.run_id} has changed the "
-                         "node since.")
-    if current is not None:
-        raise StateError(guard.guarded_by(options.directory, current))
-    return change.outcome == guard.CONFIRMATION
-
-
-def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str], None]) -> bool:
-    if current is not None:
-        rollback.roll_back(options.directory, current, guard.REQUESTED, log, options.lock_timeout,
-                           takeover=options.takeover)
-    else:
-        rollback.again_after_hang(partial(rollback.roll_back_previous, options.directory, log, options.lock_timeout,
-                                          options.takeover), log)
-    return True
+    return why_not_armed(options.directory, options.run)
 
 
 def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Result:
     """Return the result for a run without a guard: it never wrote, or it was rolled back. Fail if it was confirmed."""
-    outcome, at, _reason = guard.last_outcome(options.directory, options.run)
-    if outcome == guard.CONFIRMATION and not options.undo_confirmed:
-        raise ReconcileError(f"run {options.run} was confirmed at {at}. Set undo_confirmed: true to undo it.",
+    last = last_outcome(options.directory, options.run)
+    if last.get("outcome") == runs.CONFIRMED and not options.undo_confirmed:
+        raise ReconcileError(f"run {options.run} was confirmed at {last['at']}. Set undo_confirmed: true to undo it.",
                              {"changed": False, "is_confirmed": True})
+    message = _why_not_armed(options, current) if options.run else "the last change is already rolled back."
     return {"changed": False, "restored": [], "not_restored": [], "rules_left": False, "diff": [],
-            "rules_before": _rules_before_ended_run(options), "messages": [_why_not_armed(options, current)],
-            **_own_reason(options)}
+            "rules_before": _rules_before(options), "messages": [message]}
 
 
 def _own_reason(options: GuardOptions) -> Result:
     """Return the result ``reason`` if the node has rolled back because of its own trials."""
-    outcome, _at, reason = guard.last_outcome(options.directory, options.run)
-    if outcome == guard.ROLLED_BACK and own_trials.was_undone(options.directory, options.run):
-        return {"reason": reason}
+    last = last_outcome(options.directory, options.run)
+    if last.get("outcome") == runs.ROLLED_BACK and own_trials.was_undone(options.directory, options.run):
+        return {"reason": last["reason"]}
     return {}

@@ -28,7 +28,7 @@ from ..reconcile.detection import detect_options
 from ..reconcile.result import RunResult
 from ..reconcile.run import run, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import ADDED_ADDRESSES, LAST_EGRESS, LAST_RULES
+from ..reconcile.traffic import ADDED_ADDRESSES, LAST_EGRESS, LAST_RULES, LEFT_OUT
 from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
 
@@ -36,10 +36,13 @@ from ..trace.evaluate.rule_set import RuleSet
 _TAKING_PORTS = ("kube_nat_chains", "floating_ip")
 
 
-def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions, node: NodeState) -> None:
+def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions, node: NodeState,
+                     is_step: bool = True) -> None:
     """Let the comparisons on a node ask for these rules if a process would lose a port, and for the egress entries."""
     if definition.name == EGRESS_MODULE:
         node.facts[LAST_EGRESS] = lru_cache(partial(_last_egress_entries, task, node))
+        if is_step:
+            node.facts[LEFT_OUT] = {}
     if definition.name in _TAKING_PORTS and node.is_live:
         node.facts.setdefault(LAST_RULES, {})[definition.name] = lru_cache(partial(_last_rules, definition, task))
         if not definition.has_services:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from ..agent.commit_confirm import guard, later_changes
+from ..agent.commit_confirm import guard, runs
 from ..agent.commit_confirm.confirm import finish_confirmation
 from ..agent.commit_confirm.timer import reload_systemd, remove_boot_unit
 from ..agent.healing.confirmed_places import adopt_places
@@ -101,7 +101,7 @@ def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) 
             _check_no_guard(state_dir)
             finish_confirmation(state_dir)
             remove_boot_unit(state_dir)
-            later_changes.clear_runtime_files()
+            runs.forget_runtime_files()
             foreign = _remove_files(state_dir)
         reload_systemd()
         if foreign:
@@ -175,6 +175,9 @@ def install(state_dir: StateDir, sent: str | None, sha256: str) -> str:
     data = _read_agent(sent)
     if hashlib.sha256(data).hexdigest() != sha256:
         raise StateError(f"the node agent {sent or 'in memory'} was damaged in transfer: its SHA-256 is not {sha256}")
+    # A damaged file must not prevent the upgrade. The next guard reports it.
+    with contextlib.suppress(StateError):
+        runs.migrate(state_dir)
     adopt_places(state_dir)
     state_dir.create(AGENT)
     write_atomically(path, data, 0o700)

@@ -11,7 +11,7 @@ import zlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypedDict
 
-from ..agent.commit_confirm import run_notes
+from ..agent.commit_confirm import runs
 from ..agent.earlier_runs import read_earlier_runs
 from ..agent.modules import MODULES
 from ..agent.own_entries import has_own_entries, has_pod_names
@@ -175,7 +175,7 @@ def _own_rollbacks(request: AuditRequest) -> list[dict[str, Any]]:
     """Return a finding for each rollback of this node that no command has reported."""
     paths = {params["state_dir"] for params in request.modules.values() if not (params["saves"] or request.states)}
     return [OWN_ROLLBACK.finding(f"run {note.run_id} was rolled back without the controller: {note.reason}").to_json()
-            for path in sorted(paths) for note in run_notes.untold(StateDir(node_path(path)))]
+            for path in sorted(paths) for note in runs.untold(StateDir(node_path(path)))]
 
 
 def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
+from itertools import dropwhile
 from typing import Any
 
-from ..agent.commit_confirm import run_notes
+from ..agent.commit_confirm import runs
 from ..agent.lock import locked
 from ..netfilter.errors import NetfilterError
 from ..state_dir import StateDir
@@ -19,17 +20,19 @@ _LOOK_WAIT = 2.0
 
 
 def read_noted_runs(request: Mapping[str, Any] | None) -> list[dict[str, Any]]:
-    """Return each ``EndedRun`` in ``state_dir``. If the command ``reports`` the rollbacks, no later one does."""
-    runs: list[run_notes.EndedRun] = []
+    """Return the ended runs from the oldest that was rolled back. If this command ``reports`` it, no later one does."""
+    ended: list[runs.Run] = []
     with suppress(NetfilterError):
         if request:
             state_dir = StateDir(request["state_dir"])
-            runs = run_notes.ended_runs(state_dir)
-            untold = [run.note for run in runs if run.is_untold]
-            if untold and request["reports"]:
+            ended = [run for run in runs.read(state_dir) if run.outcome != runs.ARMED and (run.marks or run.ended)]
+            if request["reports"] and any(run.is_untold for run in ended):
                 with locked(state_dir, None, _LOOK_WAIT):
-                    run_notes.note_told(state_dir, untold)
-    return [run.as_result() for run in runs]
+                    runs.note_told(state_dir, [run for run in ended if run.is_untold])
+    return [{"run_id": run.run_id, "since": run.since, "marks": run.marks, "time": run.ended, "reason": run.reason,
+             "is_confirmed": run.outcome != runs.ROLLED_BACK, "is_untold": run.is_untold,
+             "is_requested": run.is_requested}
+            for run in dropwhile(lambda run: run.outcome != runs.ROLLED_BACK, ended)]
 
 
 def note_run(state_dir: StateDir, run_id: str, note: Mapping[str, Any]) -> None:
@@ -37,7 +40,8 @@ def note_run(state_dir: StateDir, run_id: str, note: Mapping[str, Any]) -> None:
     with suppress(NetfilterError):
         if state_dir.exists():
             with locked(state_dir, None):
-                if "marks" in note:
-                    run_notes.note_marks(state_dir, note["marks"])
-                else:
-                    run_notes.note_cause(state_dir, run_id, note["cause"])
+                run = runs.newest(runs.read(state_dir), run_id)
+                if run and "marks" in note:
+                    runs.update(state_dir, run._replace(marks=note["marks"]))
+                elif run and run.is_requested:
+                    runs.update(state_dir, run._replace(reason=note["cause"]))

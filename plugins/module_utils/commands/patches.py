@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Divides a run into a series of patches: drift, then each option, then the objects of each module."""
+"""Divides a run into three steps. The step in which a connection is lost is its cause.
+
+    rules on the node -drift-> last run -cluster-> old options, present objects -edit-> new options, present objects
+
+Each step has a patch for each module. The edit has one for each option, and then one for the lists of each module.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +15,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ..agent.earlier_runs import last_configuration
+from ..agent.last_applied import cluster_options, is_exported, with_present_objects
 from ..agent.last_input import last_objects, objects_of, recorded_params
 from ..agent.option_changes import earlier_values
 from ..cluster.input import with_one_file
-from ..cluster.lenient import mappings_among, value_at
 from ..state_dir import CACHE_SUFFIX, StateDir
 from .joint_plans import ModuleRun
 
-#: The kinds of patches, in their order. ``UNRECORDED`` has drift and objects together, if the old objects are unknown.
-DRIFT, UNRECORDED, STATE, OPTION, OBJECTS = _ORDER = ("drift", "unrecorded", "state", "option", "objects")
+#: The kinds of patches, in their order. ``UNRECORDED`` has all steps but the options, if the old objects are unknown.
+DRIFT, UNRECORDED, OBJECTS, STATE, OPTION, LISTS = _ORDER = ("drift", "unrecorded", "objects", "state", "option",
+                                                             "lists")
+WITH_OBJECTS = (UNRECORDED, OBJECTS, LISTS)
 
 
 class Patch(NamedTuple):
@@ -50,21 +57,27 @@ class ModuleHistory:
         self.new_objects = {**objects_of(task), "cluster": task.cluster}
         #: None if they are unknown.
         self.old_objects = last_objects(task, recorded, stored)
-        # No run edits the objects of the follower.
-        has_same_list = (self.old_objects or {}).get("mappings") == self.new_objects.get("mappings")
-        is_unedited = (edits["is_followed"] and has_same_list) or self.old_objects == objects_of(task)
-        self.has_edited_objects = self.old_objects is not None and not is_unedited
-        if is_unedited:
-            self.old_objects = self.new_objects
+        #: The old lists with the present objects; None unless a list is edited.
+        self._old_lists: dict[str, Any] | None = None
+        self._has_cluster_step = False
+        if self.old_objects is not None:
+            self._compare(self.old_objects, objects_of(task), edits["is_followed"])
+        self.has_other_objects = self.old_objects not in (None, self.new_objects)
+
+    def _compare(self, old: Mapping[str, Any], new: Mapping[str, Any], is_followed: bool) -> None:
+        differing = {name for name in old if old[name] != new[name]}
+        if differing.difference(cluster_options(old, new)):
+            self._old_lists = with_present_objects(old, self.new_objects)
+        # No run changes the objects of the follower.
+        self._has_cluster_step = not (is_followed or differing.isdisjoint(cluster_options(old, new)))
+        if not self._has_cluster_step:
+            self.old_objects = self._old_lists or self.new_objects
 
     @property
     def has_edited_lists(self) -> bool | None:
-        """Whether the objects in its own options differ from those of the last run; None if that is unknown.
-
-        Objects with a ``resourceVersion`` come from the cluster, like those in the file.
-        """
-        names = [name for name in self.new_objects if name not in ("cluster", "named_pods")]
-        old, new = ({name: objects[name] for name in names if _is_written_by_hand(objects.get(name))}
+        """Whether the lists that are written by hand differ from those of the last run; None if that is unknown."""
+        old, new = ({name: value for name, value in objects.items() if name not in cluster_options({}, {})
+                     and value is not None and not is_exported(value)}
                     for objects in (self.old_objects or {}, self.new_objects))
         return None if self.old_objects is None and not new else old != new
 
@@ -75,28 +88,28 @@ class ModuleHistory:
             yield Patch(STATE, (self.definition, final))
             return
         params = {**final, **self._old_options}
-        if self.old_objects and self.has_edited_objects:
-            params.update(_params_for(self.old_objects), **self._old_networks)
-        yield Patch(UNRECORDED if self.old_objects is None else DRIFT, (self.definition, params))
+        last_run = self._with_objects(params, self.old_objects) if self.has_other_objects else params
+        yield Patch(UNRECORDED if self.old_objects is None else DRIFT, (self.definition, last_run))
+        params = self._with_objects(params, self._old_lists)
+        if self._has_cluster_step:
+            yield Patch(OBJECTS, (self.definition, params))
         for option in self._old_options:
             params = {**params, option: self._configured.get(option, final[option])}
             yield Patch(OPTION, (self.definition, params), option)
-        if self.has_edited_objects:
-            yield Patch(OBJECTS, (self.definition, final))
+        if self._old_lists:
+            yield Patch(LISTS, (self.definition, final))
+
+    def _with_objects(self, params: dict[str, Any], objects: Mapping[str, Any] | None) -> dict[str, Any]:
+        if objects is None:
+            return params
+        path, own = objects["cluster"], {name: params[name] for name in ("cluster", "cluster_sha256")}
+        if path != self.task.cluster:
+            own = {"cluster": [path] if path else None,
+                   "cluster_sha256": os.path.basename(path).removesuffix(CACHE_SUFFIX) if path else None}
+        return {**params, **objects, **own, **self._old_networks, "allow_empty": True}
 
 
 def in_order(histories: Sequence[ModuleHistory]) -> list[Patch]:
     """Return the patches of all modules."""
     return sorted((patch for history in histories for patch in history.patches()),
                   key=lambda patch: _ORDER.index(patch.kind))
-
-
-def _is_written_by_hand(value: Any) -> bool:
-    return value is not None and not any(value_at(item, "metadata", "resourceVersion")
-                                         for item in mappings_among(value))
-
-
-def _params_for(objects: Mapping[str, Any]) -> dict[str, Any]:
-    path = objects["cluster"]
-    return {**objects, "cluster": [path] if path else None, "allow_empty": True,
-            "cluster_sha256": os.path.basename(path).removesuffix(CACHE_SUFFIX) if path else None}

@@ -34,12 +34,12 @@ from ..reconcile.context import OFFER, RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
-from ..reconcile.node_harm import BLOCKED_CLIENTS, HARMS
+from ..reconcile.node_harm import BLOCKED_CLIENTS, DROPPED, HARMS
 from ..reconcile.reconcile import with_traffic
 from ..reconcile.result import OWN_SHA256, RunResult
 from ..reconcile.run import is_in_own_table, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import with_surroundings
+from ..reconcile.traffic import LEFT_OUT, with_surroundings
 from ..state_dir import StateDir
 from ..system.saved_firewall import saved_rule_warnings
 from ..trace.compare.traffic import TrafficEffects
@@ -80,7 +80,7 @@ class OpenResult:
             harms = frontend_harms(module, result.plans, self.context)
         admits = any(harm.kind == BLOCKED_CLIENTS for harm in harms)
         warnings = [warning for warning in self.context.warnings if not (admits and isinstance(warning, BypassWarning))]
-        return {**result.to_json(findings_of(module, result)), **_offer_field(self.context),
+        return {**result.to_json(findings_of(module, result)), **_controller_fields(self.context),
                 OWN_SHA256: "".join(hashes), HARMS: list(map(list, harms)),
                 WARNINGS: [printable(text_of(warning)) for warning in warnings]}
 
@@ -174,7 +174,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     context.may_write, context.with_traffic = may_write, open_results is None
     context.has_verdict = open_results is not None
     context.check_harm = partial(_refuse_harm, options, open_results is None)
-    offer_last_rules(definition, options, context.node)
+    offer_last_rules(definition, options, context.node, is_step=open_results is not None)
     effects: dict[str, Any] = {}
     try:
         session = run_entry_session if "exclusive" in options.table() else run_session
@@ -194,13 +194,24 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     finally:
         warnings.extend(printable(text_of(warning)) for warning in context.warnings)
     if open_results is not None:
-        result = _with_obstacle(_with_held_addresses(result, definition.name),
-                                definition.has_services and not options.saves)
-        if result.differences:
-            open_results[definition.name] = OpenResult(result, context)
-        if definition.has_services:
-            effects = {ORIGINS: result.origins}
-    return {**_as_json(definition.name, result, options), **effects, **_offer_field(context)}
+        result = _as_step(definition, options, result, context, open_results)
+        effects = {ORIGINS: result.origins} if definition.has_services else {}
+    return {**_as_json(definition.name, result, options), **effects, **_controller_fields(context)}
+
+
+def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions, result: RunResult,
+             context: RunContext, open_results: dict[str, OpenResult]) -> RunResult:
+    """Return the result with what only the verdict needs."""
+    result = _with_obstacle(_with_held_addresses(result, definition.name),
+                            definition.has_services and not options.saves)
+    is_edit = options.exclusive and (result.changed or result.remembered)
+    if definition.name in POD_MODULES and is_edit and isinstance(context.node, CheckModeState):
+        from .dropped_entries import dropped_entries
+
+        context.node.facts[DROPPED] = dropped_entries(definition.name, options, context.node)
+    if result.differences:
+        open_results[definition.name] = OpenResult(result, context)
+    return result
 
 
 def _refuse_harm(options: ModuleOptions, is_own_task: bool, plan: RunPlan, context: RunContext) -> None:
@@ -217,8 +228,9 @@ def _refuse_harm(options: ModuleOptions, is_own_task: bool, plan: RunPlan, conte
         refuse_answered(options, own_plans, context)
 
 
-def _offer_field(context: RunContext) -> dict[str, Any]:
-    return {OFFER: context.offer} if context.offer else {}
+def _controller_fields(context: RunContext) -> dict[str, Any]:
+    fields = {OFFER: context.offer, **{name: list(context.node.facts.get(name, ())) for name in (LEFT_OUT, DROPPED)}}
+    return {name: value for name, value in fields.items() if value}
 
 
 def _as_json(module: str, result: RunResult, options: ModuleOptions) -> dict[str, Any]:

@@ -58,7 +58,8 @@ def main() -> None:
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "bool"},
                             "outlook": {"type": "dict"}, "plans": {"type": "dict"},
                             "effects": {"type": "dict"}, "own_trials": {"type": "dict"}, "note": {"type": "dict"},
-                            "noted_runs": {"type": "dict"}, "selection": {"type": "dict"}}, supports_check_mode=True)
+                            "noted_runs": {"type": "dict"}, "selection": {"type": "dict"},
+                            "exported_pods": {"type": "raw"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
@@ -74,6 +75,10 @@ def main() -> None:
         run.find_cut_bridges(steps)
     if not (module.check_mode or run.checked):
         _follow_pods(steps, run.results)
+    if module.params["exported_pods"]:
+        from ..agent.exported_pods import note_exported_pods
+
+        note_exported_pods(module.params["exported_pods"])
     run.warn(unmanaged)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
@@ -259,7 +264,8 @@ class _StepsRun:
                 # On most nodes, the sysctls are on.
                 from ..node_state.from_kernel import KernelState
                 from .cut_bridges import cut_bridges
-                self.results[step["name"]][HARMS] = list(map(list, cut_bridges(KernelState(read_only=True), values)))
+                self.results[step["name"]].setdefault(HARMS, []).extend(
+                    map(list, cut_bridges(KernelState(read_only=True), values)))
 
     def _complete(self, outlook: _Result | None) -> None:
         edits = edits_in(self.results)

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import nullcontext
 
-from ..agent.commit_confirm import guard, later_changes
+from ..agent.commit_confirm import guard, runs, writes
 from ..agent.commit_confirm.confirm import finish_confirmation
 from ..agent.last_input import forget_params
 from ..agent.lock import locked
@@ -49,8 +49,9 @@ def forget_services(state_dir: StateDir, changes: SystemChanges, warn: Callable[
         if not changes.check_mode:
             finish_confirmation(state_dir)
             # The rollback of an earlier run must not bring back older Services unnoticed.
-            later_changes.note(state_dir, SERVICE_MODULE)
-            state_dir.remove(APPLIED, _FILE)
+            with writes.keeping_notes(state_dir, SERVICE_MODULE):
+                writes.begin_write(state_dir, None, writes.ModuleWrite(SERVICE_MODULE, runs.OPTIONS))
+                state_dir.remove(APPLIED, _FILE)
             forget_params(SERVICE_MODULE)
     changes.describe(f"{state_dir.file(APPLIED, _FILE)}: deleted")
     changes.leaves(ItemKind.STORED_CONFIGURATION, state_dir.file(APPLIED, _FILE), ABSENT, PRESENT)

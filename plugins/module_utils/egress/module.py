@@ -27,7 +27,7 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane
-from ..reconcile.traffic import LISTED_EGRESS
+from ..reconcile.traffic import LAST_EGRESS, LEFT_OUT, LISTED_EGRESS
 from ..trace.model.ranges import intersect
 from ..trace.model.values import network_ranges
 from .entries import EgressEntry, addresses_by_name, read_entries
@@ -97,7 +97,7 @@ class _NodeEntries:
         if address != KEEP and not self._has(address):
             if not self._has_pods(entry):
                 return
-            self._refuse(MissingAddressError(entry))
+            self._refuse(entry, family)
             address = ""
         if entry.network is None and entry.address != KEEP:
             check_sources(entry.place, sources, self._inside, self._context)
@@ -113,9 +113,12 @@ class _NodeEntries:
         addresses = [*self._node.addresses(), *(text for pod in self._node.read(LOCAL_PODS) for text in pod.addresses)]
         return any(entry.network.contains(parse_address(text)) for text in addresses)
 
-    def _refuse(self, problem: ValueError) -> None:
-        """The node agent must still write the other entries."""
-        if self._context.warn_instead_of_refusing() is None:
+    def _refuse(self, entry: EgressEntry, family: str) -> None:
+        """The node agent must still write the other entries. So must a role, unless this one is edited."""
+        problem, facts = MissingAddressError(entry), self._node.facts
+        if LEFT_OUT in facts and addresses_by_name([entry], [family]).items() <= facts[LAST_EGRESS]().items():
+            facts[LEFT_OUT][str(problem)] = None
+        elif self._context.warn_instead_of_refusing() is None:
             raise problem
         self.warnings.append(str(problem))
 

@@ -35,6 +35,13 @@ def directory_of(node: NodeState, binding: Binding = Binding.NONE) -> PodDirecto
     return PodDirectory(node.read(LOCAL_PODS), node.read(BINDINGS), binding)
 
 
+def save_bindings(directory: PodDirectory, used: Sequence[SelectedPod]) -> None:
+    """Write the newest bindings, and those of the pods that are in use."""
+    keys = {pod.key for pod in used}
+    newest = sorted(directory.bindings.items(), key=lambda binding: binding[0] in keys)
+    write_bindings(dict(newest[-_MOST_BINDINGS:]))
+
+
 class PodLookup:
     """The pods of one run. Methods raise ``NetfilterError``."""
 
@@ -97,9 +104,7 @@ class PodLookup:
 
     def _write(self, result: RunResult) -> None:
         if self._record["addresses"] and self.directory.bindings != self._node.read(BINDINGS):
-            used = {pod.key for pods in self._record["exported"].values() for pod in pods}
-            newest = sorted(self.directory.bindings.items(), key=lambda binding: binding[0] in used)
-            write_bindings(dict(newest[-_MOST_BINDINGS:]))
+            save_bindings(self.directory, [pod for pods in self._record["exported"].values() for pod in pods])
         has_content = any(self._record.values())
         write_pod_record(self._module, {**self._record, "markers": result.markers()} if has_content else {})
 

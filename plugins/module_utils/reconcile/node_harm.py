@@ -12,6 +12,10 @@ from typing import Any, NamedTuple
 HARMS = "nodenet_harms"
 #: Their kinds. The last two are also their subjects.
 BRIDGE, EXTERNAL_IP, OLDER, BLOCKED_CLIENTS = "bridge", "external IP", "older-objects", "blocked-clients"
+#: The sysctl route_localnet is switched off while node ports on localhost are in use. It is also its subject.
+LOCALHOST_PORTS = "localhost-node-ports"
+#: An edit drops the entry of a pod that has no rule yet. It is also the key of ``dropped_entries`` in a result.
+DROPPED = "nodenet_dropped"
 #: Another machine answers for an address that the node would announce. The controller finds it, from all nodes.
 ANSWERED = "answered address"
 

@@ -119,6 +119,8 @@ class FoundCauses(TypedDict, total=False):
     unlisted_services: list[str]
     unexported_endpoints: list[str]
     exported_pods: list[str]
+    #: Whether the run is that of the playbook remove.
+    is_removal: bool
 
 
 class _WithCauses(TypedDict, total=False):

@@ -20,6 +20,8 @@ from ..trace.compare.effects import REFUSABLE
 STATES = ("present", "absent", "rendered", "gathered")
 #: The kept value of a configuration that has ``ModuleOptions.beside_felix``.
 BESIDE_FELIX = "beside_felix"
+#: The kept value with what runs have found to be inside the cluster.
+KEPT_INSIDE = "inside"
 _COMPUTING = ("present", "rendered")
 _Options = TypeVar("_Options", bound="ModuleOptions")
 

@@ -92,29 +92,29 @@ LAST_APPLIED = Format("last-applied configuration", [
 #: Version 7 lets a member of a set end with ``nomatch``.
 #: Version 8 adds the tables ``nodenet``, which no earlier release has written, and the pods of their egress entries.
 #: Version 9 adds ``unstored``, and ``pods`` is only the list.
+#: Version 10 adds ``endpoints`` to the records of options, and ``unstored`` can have each module.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
     lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict,
     lambda old: {**old, "nodenet": {"ipv4": None, "ipv6": None}, "pods": {}},
-    lambda old: {**old, "unstored": {}, "pods": old["pods"].get("record", {}).get("pods", [])}])
+    lambda old: {**old, "unstored": {}, "pods": old["pods"].get("record", {}).get("pods", [])}, dict])
 GUARD_RECORD = Format("guard record")
+RUN_RECORDS = Format("records of runs")
+#: These five are only read. The records of runs take their content, and replace them; see ``agent/older_runs.py``.
 RUN_HISTORY = Format("run history")
+LATER_CHANGES = Format("later changes")
+LEFT_RULES = Format("left rules")
+RUN_NOTES = Format("notes of runs")
+#: Version 2 adds ``beside_felix``.
+RUN_WRITES = Format("writes of runs", [dict])
 #: Only the agent that has armed a guard reads it, so it is not among ``AGENT_FORMATS``.
 OLD_SETTINGS = Format("old settings of the system")
 #: An agent that does not know this file leaves it alone, so it is not among ``AGENT_FORMATS``.
-LATER_CHANGES = Format("later changes")
-#: The same holds for this one. Version 2 adds ``beside_felix``.
-RUN_WRITES = Format("writes of runs", [dict])
-#: And for this one.
 #: Version 2 adds ``is_built_in``, ``is_hopeless``, ``is_optional`` and ``hopeless``, each with a default.
 #: Version 3 adds ``seen_as``, ``gets_source``, ``other_source`` and ``client_nodes``, each with a default.
 OWN_TRIALS = Format("trials of a guard", [dict, dict])
 #: And for this one.
-LEFT_RULES = Format("left rules")
-#: And for this one.
 JUMP_PLACES = Format("places of jumps")
-#: And for this one.
-RUN_NOTES = Format("notes of runs")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 #: In the cache. The agent does not read it.
@@ -198,6 +198,6 @@ SNAPSHOT_VERSIONS = Format("versions of a snapshot")
 
 #: The version of each format that the node agent reads.
 AGENT_FORMATS = {one.name: one.version for one in (
-    LAST_APPLIED, ROLLBACK_SNAPSHOT, GUARD_RECORD, RUN_HISTORY, FOLLOW_OPTIONS, RUNTIME_RECORD, CLUSTER_SNAPSHOT)}
+    LAST_APPLIED, ROLLBACK_SNAPSHOT, GUARD_RECORD, RUN_RECORDS, FOLLOW_OPTIONS, RUNTIME_RECORD, CLUSTER_SNAPSHOT)}
 #: The file in the archive of a node agent that has its ``AGENT_FORMATS``.
 AGENT_MANIFEST = "formats.json"

@@ -11,6 +11,7 @@ import stat
 from collections.abc import Callable
 from typing import Any
 
+from ..reconcile.node_harm import HARMS, NodeHarm
 from ..state_dir import read_text, write_atomically
 from ..stored.format import StateError
 from .end_state import ABSENT, END_STATE, HostItem, ItemKind
@@ -29,6 +30,8 @@ class SystemChanges:
         self.changed = False
         #: Sentences that the task shows.
         self.notes: list[str] = []
+        #: What a check has found that the changes would break.
+        self.harms: list[NodeHarm] = []
         self._diffs: list[dict[str, str]] = []
         self._listed: list[SystemChange] = []
         self._items: list[HostItem] = []
@@ -38,6 +41,8 @@ class SystemChanges:
         result: dict[str, Any] = {"changed": self.changed, "notes": self.notes,
                                   SYSTEM_CHANGES: [list(change) for change in self._listed],
                                   END_STATE: [list(item) for item in self._items]}
+        if self.harms:
+            result[HARMS] = list(map(list, self.harms))
         if with_diff and self._diffs:
             result["diff"] = self._diffs
         return result

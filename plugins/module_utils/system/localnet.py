@@ -9,15 +9,19 @@
 from __future__ import annotations
 
 import os
+import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from ..kube_proxy.detect.past_runs import PastRun
+from ..messages import first_names
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.conntrack import working_paths
 from ..netfilter.model import IPV4
 from ..reconcile.iptables import route_localnet
 from ..reconcile.iptables.plan import IptablesPlan
 from ..reconcile.iptables.route_localnet import NAME, OLD_LINE, LoopbackRules, lacks_services
+from ..reconcile.node_harm import LOCALHOST_PORTS, NodeHarm
 from ..state_dir import LOCALNET, StateDir, read_text
 from ..stored.format import StateError
 from ..sysctl_files import without_line
@@ -29,6 +33,9 @@ from .system_change import SYSCTL
 ALONE, BEFORE_RULES, AFTER_RULES = "alone", "before_rules", "after_rules"
 
 _WISH_TEXT = f"The node agent sets {NAME} after it has restored the service rules.\n"
+_CLOSES = f"this run switches off {NAME}, which closes the node ports on 127.0.0.1"
+#: The first byte of a loopback address, and the time limit for reading the tracked connections.
+_LOOPBACK, _FLOW_SECONDS = 127, 10
 
 
 class PlannedRun(NamedTuple):
@@ -106,7 +113,20 @@ def reconcile_localnet(request: LocalnetRequest, rules: LoopbackRules, changes: 
     if is_wanted or is_on != was_on:
         changes.leaves(ItemKind.SYSCTL, NAME, str(int(is_on)), str(int(was_on)), is_required=False)
     if is_on != was_on:
-        _switch(is_on, changes)
+        _switch(is_on, rules, changes)
+
+
+def _closed_ports() -> list[NodeHarm]:
+    """Return the harm if tracked connections go to localhost, and from there to an endpoint."""
+    try:
+        ports = sorted({path.port for path in working_paths(IPV4, time.monotonic() + _FLOW_SECONDS)
+                        if path.destination >> 24 == _LOOPBACK != path.receiver >> 24})
+    except NetfilterError as error:
+        return [NodeHarm(LOCALHOST_PORTS, LOCALHOST_PORTS, f"{_CLOSES}, and their use is unknown: {error}",
+                         is_certain=False)]
+    reason = (f"{_CLOSES}, although connections use {first_names(list(map(str, ports)))}. To keep them, set "
+              "kube_nat_localhost_nodeports: true")
+    return [NodeHarm(LOCALHOST_PORTS, LOCALHOST_PORTS, reason)] if ports else []
 
 
 def _warn_if_forced(request: LocalnetRequest, rules: LoopbackRules, warn: Callable[[str], None]) -> None:
@@ -156,7 +176,10 @@ def _save_wish(request: LocalnetRequest, is_wanted: bool, is_on: bool, changes: 
         route_localnet.record(is_wanted)
 
 
-def _switch(on: bool, changes: SystemChanges) -> None:
+def _switch(on: bool, rules: LoopbackRules, changes: SystemChanges) -> None:
+    # If the rules close the node ports, too, their comparison shows the loss.
+    if changes.check_mode and not on and rules.has_node_ports:
+        changes.harms += _closed_ports()
     old, new = int(not on), int(on)
     changes.list_change(SYSCTL, NAME, f"{old} → {new}")
     changes.record(NAME, f"{old}\n", f"{new}\n")

@@ -16,3 +16,8 @@
   ansible.builtin.include_tasks: "{{ fleet_verdict.next | default('no_tasks') }}.yml"
   when: fleet_verdict.next | default('') is truthy
   run_once: "{{ fleet_look.is_in_step and not fleet_verdict.next | default('') }}"  # noqa: run-once[task]
+- name: Report the entries that are left out
+  metal.nodenet._change_step:
+    step: fail_left_out
+  when: inventory_hostname in fleet_verdict.left_out | default([])
+  run_once: "{{ fleet_look.is_in_step and not fleet_verdict.left_out | default([]) }}"  # noqa: run-once[task]

@@ -148,9 +148,7 @@ class AddressEvents:
             addresses.endpoint = MAIL
             self._events.heal_unattended([old, new])
         for node in map(model.nodes.get, confirmed):
-            if node.undo:
-                node.displaced.add(node.undo.run)
-            node.undo = None
+            node.follow_last_change()
 
     def _run_move(self, by_host, fault, victim):
         """Return the guards of the run, when all have ended."""

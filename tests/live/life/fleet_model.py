@@ -55,6 +55,8 @@ class Undo(NamedTuple):
     is_handover: bool
     #: Whether it has stored the first options after kube-proxy had ended, and after such an edit since then.
     has_edit_in_gap: bool
+    #: The modules that have got other options.
+    edited: set
 
 
 @dataclass
@@ -83,7 +85,10 @@ class NodeModel:
     is_old: bool = False
     #: The runs that have armed a guard here.
     runs: set = field(default_factory=set)
+    edit_runs: set = field(default_factory=set)
     undo: Undo | None = None
+    #: The edits before that run which are not undone.
+    edits: list = field(default_factory=list)
     #: The runs that cannot be undone here, because a later one has taken their place.
     displaced: set = field(default_factory=set)
 
@@ -99,6 +104,21 @@ class NodeModel:
     @property
     def is_followed(self):
         return self.shares_objects and self.stored.objects is not None and not self.has_kube_proxy
+
+    @property
+    def undos(self):
+        return [*self.edits, *filter(None, [self.undo])]
+
+    def undo_of(self, run):
+        return next((undo for undo in self.undos if undo.run == run), None)
+
+    def follow_last_change(self):
+        """docs/runbook.md, "What a rollback leaves": only the undo of an edit outlasts the next change."""
+        if self.undo and self.undo.edited:
+            self.edits.append(self.undo)
+        elif self.undo:
+            self.displaced.add(self.undo.run)
+        self.undo = None
 
     def keep_handover(self, old, new):
         """Store the options of the rules before a handover. They did not show the limit for external IPs."""
@@ -187,21 +207,27 @@ class FleetModel:
         written = _differing(node.rules.taking(rules, PROXY), rules)
         if writes_services:
             written.add("kube_nat_chains")
-        return Effect(written | _differing(node.stored._replace(objects=rules.objects), rules), written)
+        return Effect(written | self.edited(host, rules), written)
+
+    def edited(self, host, rules):
+        """Return the modules to which a write gives other options."""
+        return _differing(self.nodes[host].stored._replace(objects=rules.objects), rules)
 
     def write(self, host, rules, effect, has_guard):
         node = self.nodes[host]
         # docs/runbook.md, "Roll back or remove": newer objects alone neither displace a run nor stop its rollback.
+        edited = self.edited(host, rules)
         if effect.changed and has_guard:
-            if node.undo:
-                node.displaced.add(node.undo.run)
+            node.follow_last_change()
+            node.edit_runs.update([self.runs] if edited else [])
             is_handover = node.has_kube_proxy and node.shares_objects and not node.stored.objects
             is_in_gap = not node.has_kube_proxy and not node.stored.objects and node.rules.objects is not None
             has_edit_in_gap = is_in_gap and _like_options(node.rules.objects) != _like_options(rules.objects)
             node.undo = Undo(self.runs, node.rules, node.stored, effect.changed | _differing(node.stored, rules),
-                             effect.written, set(), node.has_followed_objects, is_handover, has_edit_in_gap)
-        elif node.undo:
-            node.undo.later.update(effect.changed)
+                             effect.written, set(), node.has_followed_objects, is_handover, has_edit_in_gap, edited)
+        else:
+            for undo in node.undos:
+                undo.later.update(edited if undo.edited else effect.changed)
         if "kube_nat_chains" in _differing(node.rules, rules) | _differing(node.stored, rules):
             node.has_followed_objects = node.shares_objects or node.keeps_objects
         node.stored, node.is_old = rules, False
@@ -228,17 +254,28 @@ class FleetModel:
         if not all(node.is_up for node in nodes):
             return []
         newest = max(max(node.runs, default=0) for node in nodes) if self.last_command is None else self.last_command
-        return [node for node in nodes if node.undo and node.undo.run == newest]
+        return [node for node in nodes if node.undo and node.undo.run == newest
+                and (node.undo.edited or not self.has_edits(newest, nodes))]
 
-    def roll_back(self, node, is_named):
+    @staticmethod
+    def has_edits(run, nodes):
+        """The undo of such a run leaves the nodes alone on which it has only followed the cluster."""
+        return any(run in node.edit_runs for node in nodes)
+
+    def roll_back(self, node, undo, is_named):
         """docs/runbook.md, "What a rollback leaves": only with the id, it also undoes later unguarded changes."""
-        undo, node.undo = node.undo, None
-        modules = undo.modules if is_named else undo.modules - undo.later
+        modules = undo.edited or undo.modules
+        if node.undo is undo:
+            node.undo = None
+        elif node.undo and not node.undo.edited and node.undo.modules & modules:
+            node.follow_last_change()
+        node.edits = [edit for edit in node.edits if edit is not undo]
+        modules = modules if is_named else modules - undo.later
         fields = _fields(modules)
         # docs/runbook.md, "What a rollback leaves": only rules of the run, and none of a running kube-proxy.
         written = _fields(modules & undo.written) - set(PROXY if node.has_kube_proxy else ())
         # docs/follow.md, "Changes on a followed node": a rollback restores the old options with the present endpoints.
-        if node.has_followed_objects and undo.stored.objects:
+        if (node.has_followed_objects or undo.edited) and undo.stored.objects:
             stored = undo.stored._replace(objects=node.stored.objects)
             undo = undo._replace(rules=undo.rules.taking(stored, PROXY), stored=stored)
         elif "objects" in fields:
@@ -246,6 +283,8 @@ class FleetModel:
                 node.other_objects = node.stored.objects
             node.has_followed_objects = undo.has_followed_objects
         # docs/runbook.md, "What a rollback leaves": a module that names pods writes its old options again.
+        rewritten = _fields(undo.edited if undo.stored.action else ()) - set(PROXY)
+        undo, written = undo._replace(rules=undo.rules.taking(undo.stored, rewritten)), written | rewritten
         if undo.stored.named:
             undo = undo._replace(rules=undo.rules.taking(undo.stored, _fields(["floating_ip", "egress_nat"])))
         node.stored = node.stored.taking(undo.stored, fields)

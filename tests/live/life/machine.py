@@ -12,6 +12,8 @@ from contextlib import ExitStack
 from http.client import HTTPException
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import runs
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from live.binaries import binary
 from live.life.traffic_model import NUMBERED_PODS
 from support.fakes.balancer import balancer
@@ -105,8 +107,8 @@ class LifeMachine:
 
     def last_guard(self) -> dict[str, Any]:
         """Return ``run_id``, ``outcome`` and ``reason`` of the last guard that has ended; empty if none has."""
-        path = self._guard_folder / "last.json"
-        return json.loads(path.read_text()) if path.exists() else {}
+        ended = [run for run in runs.read(StateDir(str(self._guard_folder.parent))) if run.ended]
+        return {**ended[-1]._asdict(), "outcome": ended[-1].outcome.replace("undone", "confirmed")} if ended else {}
 
     def expired_run(self):
         """Return the id of the last run with a guard, if that has expired."""

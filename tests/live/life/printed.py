@@ -9,6 +9,7 @@ import re
 import shlex
 
 from live.life.promises import demand
+from live.life.windows import is_undone
 from live.life.world import hosts_of
 
 
@@ -48,16 +49,25 @@ class PrintedCommands:
         number = self._run_number(text)
         hosts = [host for host in model.members if host in limit]
         nodes = {host: model.nodes[host] for host in model.rules(hosts)}
-        if any(number in node.displaced for node in nodes.values()):
+        has_edits = model.has_edits(number, nodes.values())
+        if not has_edits and any(number in node.displaced for node in nodes.values()):
             demand(run.code and "the state before it is gone" in run.flat, 10, "a displaced run is not refused")
+            return "was refused"
+        undone = {host: undo for host, node in nodes.items()
+                  if (undo := node.undo_of(number)) and (undo.edited or not has_edits)}
+        later = [(edit.edited, undo.edited) for host, undo in undone.items() for edit in nodes[host].undos
+                 if edit.run > number and edit.edited]
+        is_refused = bool(re.search("has edited the same modules|the state before it is gone", run.flat))
+        # The options of one module can follow from those of another.
+        demand(later if is_refused else not any(own & other for own, other in later), 10, "a later edit is misjudged")
+        if is_refused:
             return "was refused"
         if number and nodes and not any(number in node.runs for node in nodes.values()):
             # Its nodes were installed anew.
             demand(not run.changed(), 10, "the undo of a run that no node has had changes one")
             return "had no node left"
-        undone = [host for host, node in nodes.items() if node.undo and node.undo.run == number]
         # Ansible fails if it cannot reach a host, or if the limit leaves none.
-        demand(not run.code or not nodes or len(nodes) < len(hosts), 10, "the undo has failed")
-        for host in undone:
-            self._windows.note_rollback(host, run, is_named=True)
+        demand(is_undone(run) or not nodes or len(nodes) < len(hosts), 10, "the undo has failed")
+        for host, undo in undone.items():
+            self._windows.note_rollback(host, undo, run, is_named=True)
         return "undid its run" if undone else "had nothing to undo"

@@ -100,6 +100,11 @@ class Review(NamedTuple):
         return {attempt for attempt in attempts if on_any_node(attempt) in failing and is_about(attempt, self.subjects)}
 
 
+def is_undone(run):
+    """docs/runbook.md, "What a rollback leaves": it fails afterwards if a Service leads to a pod that has ended."""
+    return not run.code or "Services have dead endpoints" in run.flat
+
+
 class Windows:
     """The methods ``review``, ``write`` and ``rollback`` are steps."""
 
@@ -315,7 +320,8 @@ class Windows:
         """Tell the model what a run has done by its exit code, its guards and its recap. Return the changed hosts."""
         model, desired = self._model, self._model.desired(hosts)
         with_undo = [host for host in guarded if host in rolled_back or effects[host].changed]
-        self._check_offer(run, with_undo)
+        edited = [host for host in with_undo if host not in rolled_back and model.edited(host, desired[host])]
+        self._check_offer(run, edited or with_undo)
         if with_undo:
             model.arm({host: self._world.machines[host].last_guard()["run_id"] for host in with_undo})
         changed = [host for host in desired if (host in guarded or run.changed(host)) and host not in rolled_back]
@@ -380,18 +386,18 @@ class Windows:
         nodes = model.undone_by_rollback()
         run = self._world.run("metal.nodenet.rollback")
         # docs/runbook.md, "Roll back or remove": a rollback stops rather than undo later changes without a guard.
-        demand(not (run.code and nodes) or any(node.undo.later & node.undo.modules for node in nodes), 3,
+        demand(is_undone(run) or not nodes or any(node.undo.later & node.undo.modules for node in nodes), 3,
                "the rollback has failed")
         for host, node in model.nodes.items():
-            if not run.code and any(node is undone for undone in nodes):
-                self.note_rollback(host, run, is_named=False)
+            if is_undone(run) and any(node is undone for undone in nodes):
+                self.note_rollback(host, node.undo, run, is_named=False)
         self._world.check_connections(3)
 
-    def note_rollback(self, host, run, is_named):
+    def note_rollback(self, host, undo, run, is_named):
         """docs/follow.md, "Roll back a handover": the follower keeps options, or the rollback warns."""
         node = self._model.nodes[host]
-        undo, stored = node.undo, node.stored
-        self._model.roll_back(node, is_named)
+        stored = node.stored
+        self._model.roll_back(node, undo, is_named)
         if node.has_kube_proxy:
             self._world.counts["node rolled back beside kube-proxy"] += 1
         if not node.follower or node.stored.objects or not stored.objects:

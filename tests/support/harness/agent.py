@@ -131,6 +131,10 @@ class Agent:
             assert time.monotonic() < end, (self.folder / "guard.log").read_text()
             time.sleep(0.05)
 
+    def records(self):
+        """Return the stored record of each run."""
+        return json.loads((self.folder / "guard/runs.json").read_text())["runs"]
+
     def files(self) -> dict[str, bytes]:
         """Return the content of all files in the state directory, except the lock, the log and the agent."""
         return {str(path.relative_to(self.folder)): path.read_bytes() for path in sorted(self.folder.rglob("*"))

@@ -48,7 +48,7 @@ class KilledError(Exception):
 
 @dataclass
 class TrueNode:
-    """Like a real node, it keeps only the state before its last confirmed run."""
+    """Like a real node whose runs have no edits, it keeps only the state before the last confirmed one."""
 
     outcomes: dict = field(default_factory=dict)
     armed: str = ""
@@ -68,9 +68,10 @@ class TrueNode:
         return [run for run in (self.armed, self.last_change) if run and self.outcomes[run] != "rolled_back"]
 
     def gathered(self):
-        runs = [{"run_id": run, "outcome": outcome, "since": 0, "has_snapshot": run in (self.armed, self.last_change)}
+        runs = [{"run_id": run, "outcome": outcome, "since": 0, "has_snapshot": run in self.undoable(),
+                 "was_confirmed": run == self.last_change, "edited": [], "later_edit": None, "later_changes": []}
                 for run, outcome in self.outcomes.items()]
-        return {"runs": runs, "clock": 0, "since_last_run": {"changes": []}}
+        return {"runs": runs, "clock": 0, "undoable": self.undoable()}
 
 
 def fleet_of(nodes):
@@ -184,6 +185,7 @@ class Directory:
             may_kill(CONFIRMED)
             if not fault:
                 self.enter(records.GuardEnded(run), host)
+                self.enter(records.RunsRead(node.undoable()), host)
                 self.enter(records.Confirmed(["rules"]), host)
                 return True
             self.enter(records.ConfirmFailed(is_answer_lost=True), host)

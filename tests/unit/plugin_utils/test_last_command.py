@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.last_command import (
     NothingWrittenError,
     RollbackHosts,
-    is_last_run,
+    _is_last_run,
     run_to_undo,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import FleetRuns, SelectionError
@@ -36,8 +36,9 @@ class Controller:
     def undoes(self, left_out=(), **nodes):
         """``nodes``: the runs of each, as their ids and the times of their guards."""
         self.command("the rollback", kind="rollback")
-        return run_to_undo(FleetRuns({host: {"clock": 100, "since_last_run": {"changes": []}, "runs": [
-            {"run_id": run_id, "since": since, "outcome": "confirmed", "has_snapshot": run_id == [*known][-1]}
+        return run_to_undo(FleetRuns({host: {"clock": 100, "undoable": [*known][-1:], "runs": [
+            {"run_id": run_id, "since": since, "outcome": "confirmed", "has_snapshot": run_id == [*known][-1],
+             "later_changes": []}
             for run_id, since in known.items()]} for host, known in nodes.items()}), self.folder,
             RollbackHosts(left_out=left_out))
 
@@ -73,7 +74,7 @@ def test_a_run_that_no_node_knows_is_not_replaced_by_an_older_one(controller):
         controller.undoes(a={"old": 1}, b={})
     with pytest.raises(SelectionError, match="--limit leaves out"):
         controller.undoes(left_out=["b"], a={"old": 1})
-    assert is_last_run("new", controller.folder, ["b"]) and not is_last_run("new", controller.folder, ["a"])
+    assert _is_last_run("new", controller.folder, ["b"]) and not _is_last_run("new", controller.folder, ["a"])
 
 
 def test_a_command_that_fails_after_another_has_succeeded_is_the_newest(controller):
@@ -100,7 +101,7 @@ def test_a_damaged_log_stops_the_plain_rollback_until_the_next_write(controller,
     for _repeated in range(2):
         with pytest.raises(SelectionError, match="last command is unknown") as error:
             controller.undoes(a={"old": 1})
-        assert error.value.run_id == "old"
+        assert error.value.lines[-1].endswith("nodenet_rollback_run=old")
     controller.command("1", "new")
     assert controller.undoes(a={"old": 1, "new": 2}) == "new"
 

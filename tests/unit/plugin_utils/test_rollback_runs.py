@@ -8,22 +8,29 @@ from __future__ import annotations
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import (
     LAST_PER_NODE,
-    BlockedUndoError,
     FleetRuns,
-    LaterChangesError,
     SelectionError,
 )
 
 FIRST, SECOND = "20261201T100000Z-000001", "20261202T100000Z-000002"
 
 
-def entry(run_id, outcome="confirmed", has_snapshot=True, since=0):
-    return {"run_id": run_id, "outcome": outcome, "has_snapshot": has_snapshot, "since": since}
+def entry(run_id, outcome="confirmed", has_snapshot=None, since=0, **more):
+    return {"run_id": run_id, "outcome": outcome, "since": since, "wrote": ["rules"], "edited": ["floating_ip"],
+            "has_snapshot": outcome != "rolled_back" and has_snapshot is not False, "later_edit": None,
+            "was_confirmed": outcome == "rolled_back" and has_snapshot is None, "later_changes": [], **more}
 
 
 def gathered(runs, clock=1000, **in_rollback):
     changes = [{"module": module, "at": 60, "in_rollback": flag} for module, flag in in_rollback.items()]
-    return {"runs": runs, "clock": clock, "since_last_run": {"changes": changes, "is_complete": True}}
+    return {"runs": [{**run, "later_changes": changes} if run["outcome"] == "confirmed" else run for run in runs],
+            "clock": clock, "undoable": [run["run_id"] for run in runs if run["has_snapshot"]]}
+
+
+def commands(error):
+    """Return the run and the limit of each command in an error."""
+    return [tuple(line.partition("nodenet_rollback_run=")[2].split(" --limit "))
+            for line in error.value.lines if line.startswith("  ansible-playbook")]
 
 
 def fleet(**runs):
@@ -74,12 +81,30 @@ def test_a_run_is_undone_on_all_its_nodes_or_on_none(node1, reason):
 
 def test_a_blocked_undo_says_which_nodes_can_go_on():
     replaced = [entry(FIRST, has_snapshot=False), entry(SECOND)]
-    with pytest.raises(BlockedUndoError, match="^No node can undo") as error:
+    with pytest.raises(SelectionError, match="^No node can undo") as error:
         fleet(node1=replaced, node2=[]).choose(FIRST)
-    assert (error.value.replaced, error.value.able) == (["node1"], [])
-    with pytest.raises(BlockedUndoError, match="^Not all nodes") as error:
+    assert not commands(error) and "git revert" in error.value.lines[1]
+    with pytest.raises(SelectionError, match="^Not all nodes") as error:
         fleet(node1=replaced, node2=[entry(FIRST)], node3=[entry(FIRST), entry(SECOND, "armed")]).choose(FIRST)
-    assert (error.value.able, error.value.guarded) == (["node2"], {SECOND: ["node3"]})
+    assert commands(error) == [(SECOND, "node3"), (FIRST, "node2")]
+
+
+def test_a_later_edit_of_the_same_module_must_be_undone_first():
+    with pytest.raises(SelectionError, match=f"On node1, run {SECOND} .* has edited the same modules") as error:
+        fleet(node1=[entry(FIRST, later_edit=SECOND), entry(SECOND)]).choose(FIRST)
+    assert commands(error) == [(SECOND,)]
+    assert undone(fleet(node1=[entry(FIRST), entry(SECOND, edited=["calico_masq"])]), FIRST) == {"node1": FIRST}
+
+
+def test_the_undo_of_an_edit_leaves_the_nodes_that_have_only_followed_the_cluster():
+    followed = [entry(FIRST, has_snapshot=False, edited=[]), entry(SECOND, edited=[])]
+    runs = fleet(node1=[entry(FIRST), entry(SECOND, edited=[])], node2=followed, node3=[entry(FIRST, edited=[])])
+    assert undone(runs, FIRST) == {"node1": FIRST}
+    assert undone(runs, SECOND) == {"node1": SECOND, "node2": SECOND}
+
+
+def test_the_last_change_of_each_node_is_undone_only_once():
+    assert undone(fleet(node1=[entry(FIRST), entry(SECOND, "rolled_back")]), LAST_PER_NODE) == {}
 
 
 def test_a_run_with_left_rules_can_be_undone_again_also_after_a_later_run():
@@ -94,20 +119,19 @@ def test_a_run_with_left_rules_can_be_undone_again_also_after_a_later_run():
 def test_an_unknown_newest_run_is_not_guessed(runs, arguments, message, advice):
     with pytest.raises(SelectionError, match=message) as error:
         fleet(node2=runs).newest(**arguments)
-    assert error.value.run_id == advice
+    assert commands(error) == ([(advice,)] if advice else [])
 
 
-@pytest.mark.parametrize(("selected", "hosts_by_run"), [
-    (SECOND, {SECOND: ["node1", "node2"]}),
-    (LAST_PER_NODE, {SECOND: ["node1", "node2"], FIRST: ["node3"], LAST_PER_NODE: ["node4"]})])
-def test_a_later_change_on_one_node_stops_all(selected, hosts_by_run):
+@pytest.mark.parametrize(("selected", "advice"), [
+    (SECOND, [(SECOND,)]), (LAST_PER_NODE, [(SECOND, "node1,node2"), (FIRST, "node3"), (LAST_PER_NODE, "node4")])])
+def test_a_later_change_on_one_node_stops_all(selected, advice):
     runs = FleetRuns({"node1": gathered([entry(SECOND)], floating_ip=True, calico_masq=False),
                       "node2": gathered([entry(SECOND)]), "node3": gathered([entry(FIRST)]),
                       "node4": gathered([entry("")])})
-    with pytest.raises(LaterChangesError) as error:
+    with pytest.raises(SelectionError) as error:
         runs.check_later_changes(selected)
-    assert error.value.hosts_by_run == hosts_by_run
-    assert runs.describe_later_changes(selected)[1:] == ["  floating_ip on node1, last at 1970-01-01 00:01:00 UTC"]
+    assert commands(error) == advice
+    assert error.value.lines[2:4] == ["  floating_ip on node1, last at 1970-01-01 00:01:00 UTC", "To undo them all:"]
     assert runs.choose(selected)["node1"].details.endswith(
         "UTC, and the later changes of floating_ip, but not the later changes of calico_masq")
 
@@ -120,4 +144,4 @@ def test_a_later_change_on_one_node_stops_all(selected, hosts_by_run):
 def test_a_change_that_the_rollback_keeps_does_not_stop_it(node1):
     runs = FleetRuns({"node1": node1, "node2": gathered([entry(SECOND)])})
     runs.check_later_changes(SECOND)
-    assert runs.describe_later_changes(SECOND) == []
+    assert len(runs.error("", SECOND).lines) == 3

@@ -8,12 +8,13 @@ This is separate from ``rollback.py`` because every module loads it: a run first
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 
 from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir, WriteError
 from ...stored.format import StateError
 from .. import last_applied
-from . import clock, guard, history, later_changes, timer, writes
+from . import clock, guard, runs, timer
 from .guard import ArmedGuard
 
 
@@ -23,8 +24,7 @@ def confirm(state_dir: StateDir, armed: ArmedGuard) -> None:
         raise StateError(f"the time of run {armed.run_id} was over at {guard.format_time(armed.deadline)}, so the node "
                          "rolls back. Arm a new guard and run again.")
     state_dir.move(guard.ARMED, guard.CONFIRMED)
-    if writes.is_change(state_dir, armed.run_id, armed.since):
-        later_changes.clear_runtime_files()
+    runs.forget_runtime_files()
 
 
 def finish_confirmation(state_dir: StateDir) -> str:
@@ -46,7 +46,7 @@ def finish_confirmation(state_dir: StateDir) -> str:
         else:
             state_dir.move((PENDING, name), (APPLIED, name))
     try:
-        _record_confirmation(state_dir, run_id, confirmed.get("since", 0.0))
+        _record_confirmation(state_dir)
     except WriteError as error:
         return str(error)
     return ""
@@ -63,15 +63,10 @@ def try_to_finish_confirmation(state_dir: StateDir, warn: Callable[[str], None])
              "can neither arm a guard nor undo this run.")
 
 
-def _record_confirmation(state_dir: StateDir, run_id: str, since: float) -> None:
-    is_change = writes.is_change(state_dir, run_id, since)
-    history.add(state_dir, history.Run(run_id, since, guard.CONFIRMATION if is_change else history.UNCHANGED))
-    if is_change:
-        later_changes.clear_stored(state_dir)
-        if state_dir.exists(*guard.SNAPSHOT):
-            state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)
-        state_dir.move(guard.WRITTEN, guard.PREVIOUS_WRITTEN)
-    guard.write_outcome(state_dir, run_id, guard.CONFIRMATION, "confirmed")
+def _record_confirmation(state_dir: StateDir) -> None:
+    records = runs.read(state_dir)
+    runs.save(state_dir, [*records[:-1], *(run._replace(ended=run.ended or time.time()) for run in records[-1:])])
+    state_dir.remove(*guard.SNAPSHOT)
     state_dir.remove(*guard.TRIALS)
     state_dir.remove(*guard.CONFIRMED)
     remove_guard_files(state_dir)
@@ -87,5 +82,4 @@ def remove_guard_files(state_dir: StateDir) -> None:
     for name in state_dir.names(PENDING):
         state_dir.remove(PENDING, name)
     state_dir.remove(*guard.SYSTEM)
-    state_dir.remove(*guard.WRITTEN)
     state_dir.remove(*guard.SNAPSHOT)

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The steps of a rollback that write the old options, with the follower's present objects and the node's present pods.
+"""The steps of a rollback that write the old options, with the node's present objects and pods.
 
 The rules in a snapshot have the endpoints and pods of its time. They are restored only if these steps are not possible.
 """
@@ -25,6 +25,7 @@ from ...reconcile.result import RunResult
 from ...reconcile.run import run
 from ...state_dir import APPLIED, PENDING, StateDir
 from .. import last_applied
+from ..exported_pods import with_exported_pods
 from ..follow.followed import FollowedObjects, has_unsaved_objects, objects_for
 from ..follow.resources import follows_cluster
 from ..follow.sharing import FollowerState, ask_follower
@@ -32,7 +33,7 @@ from ..followed_input import as_items
 from ..healing.confirmed_places import Places, keep_places, places_before
 from ..last_applied import Configuration
 from ..modules import MODULES
-from ..pod_entries import names_pods
+from ..pod_entries import names_pods, read_unstored
 from .guard import configurations_in_force
 from .snapshot import Snapshot
 
@@ -52,9 +53,11 @@ class FollowedStep(NamedTuple):
     #: The run deletes its own.
     stale_flows: Sequence[FlowSelector] = ()
     needs: Collection[str] = ()
+    #: Whether the snapshot is restored first, because the old options would not remove all new rules.
+    follows_snapshot: bool = False
 
     def __bool__(self) -> bool:
-        return self.planned.changed
+        return self.planned.changed or self.follows_snapshot
 
     @property
     def label(self) -> str:
@@ -63,7 +66,7 @@ class FollowedStep(NamedTuple):
 
     def names(self) -> list[str]:
         """Return what the step changes."""
-        present = "pods" if self.objects is None else "objects"
+        present = "pods" if self.objects is None and names_pods(self.configuration) else "objects"
         return [f"options of {self.label} with the present {present}"] if self else []
 
     def diff(self, limit: int) -> Sequence[DiffEntry]:
@@ -81,31 +84,46 @@ class FollowedStep(NamedTuple):
         return f"the rules of {self.label}"
 
 
-def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str],
-                  beside_felix: Collection[str] = ()) -> list[FollowedStep]:
+def plan_followed(state_dir: StateDir, snapshot: Snapshot, modules: Collection[str], beside_felix: Collection[str],
+                  edited: Collection[str]) -> list[FollowedStep]:
     """Return a step for each of these modules that can be rolled back with the present objects or pods.
 
     ``beside_felix``: the modules that must leave Felix's chains alone, also if their old options had rules there.
+    ``edited``: those that keep the objects of their last run, unless the follower has newer ones.
     """
     steps, places = [], places_before(state_dir, snapshot, modules)
     for module in modules:
-        old, objects = _old_configuration(snapshot, module, module in beside_felix), None
-        try:
-            new = _newest_configuration(state_dir, module)
-            if old is None or (new and _leaves_rules(old, new)):
-                continue
-            is_followed = is_followed_node(state_dir) and follows_cluster(old)
-            if is_followed and (by_kind := _present_objects(state_dir, new or old)) is not None:
-                objects = as_items(by_kind)
-                if new and follows_cluster(new):
-                    old = old.with_source_of(new)
-            if objects is not None or names_pods(old):
-                planned = _run(old, objects, places, is_check=True)
-                steps.append(FollowedStep(old, objects, planned, places))
-        except (NetfilterError, ValueError, KeyError):
-            # The snapshot needs neither valid objects nor a configuration.
-            continue
+        old = _old_configuration(snapshot, module, module in beside_felix)
+        # The snapshot needs neither valid objects nor a configuration.
+        with suppress(NetfilterError, ValueError, KeyError):
+            steps += _plan(state_dir, old, module in edited, places) if old else []
     return steps
+
+
+def _plan(state_dir: StateDir, old: Configuration, is_edited: bool, places: Places) -> list[FollowedStep]:
+    new = _newest_configuration(state_dir, old.module)
+    if is_edited:
+        new = new or read_unstored(state_dir, old.module)
+        old = with_exported_pods(old.with_objects_of(new))
+    leaves_rules = new is not None and _leaves_rules(old, new)
+    if leaves_rules and not is_edited:
+        return []
+    old, objects = _with_followed_objects(state_dir, old, new if new and new.params else old)
+    if objects is None and not (is_edited or names_pods(old)):
+        return []
+    planned = _run(old, objects, places, is_check=True)
+    if is_edited and planned.plans:
+        old = old._replace(markers=planned.markers())
+    return [FollowedStep(old, objects, planned, places, follows_snapshot=leaves_rules)]
+
+
+def _with_followed_objects(state_dir: StateDir, old: Configuration,
+                           new: Configuration) -> tuple[Configuration, Sequence[Any] | None]:
+    """Return the old options, and the objects of the follower if it has any for them."""
+    by_kind = _present_objects(state_dir, new) if is_followed_node(state_dir) and follows_cluster(old) else None
+    if by_kind is None:
+        return old, None
+    return old.with_source_of(new) if follows_cluster(new) else old, as_items(by_kind)
 
 
 def _old_configuration(snapshot: Snapshot, module: str, is_beside_felix: bool) -> Configuration | None:

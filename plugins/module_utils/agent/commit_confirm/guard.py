@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The guard of a node: which run has armed it, and which modules may write meanwhile."""
+"""The guard of a node: which run has armed it, and which steps are unfinished."""
 
 from __future__ import annotations
 
@@ -11,42 +11,28 @@ import shlex
 import time
 from typing import Any, NamedTuple
 
-from ...runtime_files import FOLLOW_STATUS, read_runtime_file
-from ...state_dir import APPLIED, DEFAULT_PATH, GUARD, PENDING, PREVIOUS, StateDir
+from ...state_dir import DEFAULT_PATH, GUARD, PENDING, StateDir
 from ...stored.format import StateError
 from .. import last_applied
 from ..installed_agent import agent_path
 from ..last_applied import MODULE_ORDER, Configuration
 from ..launcher import lasting_python
-from ..lock import Purpose, declare
 from . import clock
 
 #: Exists while a guard is armed.
 ARMED = (GUARD, "armed.json")
 #: Exists while a confirmation is in progress.
 CONFIRMED = (GUARD, "confirmed.json")
-#: Exists while the last confirmed run is being rolled back.
-ROLLING_BACK = (GUARD, "rolling-back.json")
-#: The same, and its name in a state directory with the first form of version 1 (see ``stored/version_1.py``).
-ROLLING_BACK_FILES = (ROLLING_BACK, (GUARD, "returning.json"))
-#: How the last run with a guard ended.
-LAST = (GUARD, "last.json")
-#: The state before the run that is armed, and the modules that have changed it since.
+#: Exists while an ended run is being undone. It is a link to the snapshot of that run, so it needs no space.
+UNDOING = (GUARD, "undoing")
+#: The same, and the files with which earlier releases say that of their last confirmed run.
+ROLLING_BACK_FILES = (UNDOING, (GUARD, "rolling-back.json"), (GUARD, "returning.json"))
+#: The state before the run that is armed.
 SNAPSHOT = (GUARD, "snapshot.json")
-WRITTEN = (GUARD, "written.json")
 #: The sysctls and files that the run has changed, with their old contents.
 SYSTEM = (GUARD, "system.json")
 #: The trials of the run. They stay after a rollback, for a controller that comes late.
 TRIALS = (GUARD, "trials.json")
-#: Snapshot and modules of the last confirmed run.
-PREVIOUS_SNAPSHOT = (PREVIOUS, "snapshot.json")
-PREVIOUS_WRITTEN = (PREVIOUS, "written.json")
-
-#: Outcomes of a run with a guard.
-CONFIRMATION = "confirmed"
-ROLLED_BACK = "rolled_back"
-#: Rolled back, except for rules that kube-proxy or Felix owned then. No file has this value: see ``left_rules.py``.
-RULES_LEFT = "rules_left"
 #: The reason of a rollback that a task or a command has asked for.
 REQUESTED = "requested by the user"
 
@@ -117,32 +103,6 @@ def read_armed(state_dir: StateDir) -> ArmedGuard | None:
     return ArmedGuard(**{field: found[field] for field in _FIELDS})
 
 
-def begin_write(state_dir: StateDir, run_id: str | None) -> None:
-    """Check that a module may write now. Call this under the lock, before the first change.
-
-    ``run_id``: the run's guard, if it has one. Raises ``StateError`` if the module must not write.
-    """
-    check_no_rollback(state_dir)
-    armed = read_armed(state_dir)
-    if armed is None:
-        if run_id is not None:
-            raise StateError(f"guard: {why_not_armed(state_dir, run_id)}")
-        return
-    if armed.run_id != run_id:
-        raise StateError(f"guard: {guarded_by(state_dir, armed)}")
-    if armed.expired:
-        raise StateError(f"guard: the time of run {run_id} was over at {format_time(armed.deadline)}. The node is "
-                         "about to roll back. Arm a new guard and run again.")
-    declare(Purpose.GUARDED_WRITE)
-
-
-def note_written(state_dir: StateDir, module: str) -> None:
-    """Note that a module of the armed run changes rules or its configuration. Raises ``StateError``."""
-    modules = read_modules(state_dir, WRITTEN) if state_dir.exists(*WRITTEN) else []
-    if module not in modules:
-        state_dir.write_json({"modules": [*modules, module]}, *WRITTEN)
-
-
 def configurations_in_force(state_dir: StateDir) -> list[Configuration]:
     """Return the configurations that the rules belong to: until its guard expires, those of an unconfirmed run."""
     configurations = {configuration.module: configuration for configuration in last_applied.read_all(state_dir)}
@@ -155,7 +115,7 @@ def configurations_in_force(state_dir: StateDir) -> list[Configuration]:
 
 
 def is_rolling_back(state_dir: StateDir) -> bool:
-    """Return True if a rollback of the last confirmed run has begun and not ended."""
+    """Return True if the undo of an ended run has begun and not ended."""
     return any(state_dir.exists(*path) for path in ROLLING_BACK_FILES)
 
 
@@ -172,19 +132,10 @@ def check_recorded(state_dir: StateDir) -> None:
 
 
 def check_no_rollback(state_dir: StateDir) -> None:
-    """Raise ``StateError`` if a rollback of the last confirmed run was interrupted."""
+    """Raise ``StateError`` if the undo of an ended run was interrupted."""
     if is_rolling_back(state_dir):
-        raise StateError("the rollback of the last confirmed run was interrupted on this node. To finish it, run on "
+        raise StateError("the rollback of a confirmed run was interrupted on this node. To finish it, run on "
                          f"the node: {_agent_command(state_dir, 'restore')}")
-
-
-def read_modules(state_dir: StateDir, path: tuple[str, str]) -> list[str]:
-    """Return the modules that ``WRITTEN`` or ``PREVIOUS_WRITTEN`` names. Raises ``StateError`` if it is damaged."""
-    names = (state_dir.read_json(*path) or {}).get("modules")
-    if not isinstance(names, list) or not all(name in MODULE_ORDER for name in names):
-        raise StateError(f"{state_dir.file(*path)} is missing or damaged: it must name the modules that changed rules, "
-                         f"and modules is {names!r}")
-    return names
 
 
 def guarded_by(state_dir: StateDir, armed: ArmedGuard) -> str:
@@ -217,46 +168,3 @@ def guard_of_other_run(path: str | None, own_run_id: str | None) -> dict[str, An
 
 def _agent_command(state_dir: StateDir, *words: str) -> str:
     return shlex.join(["sudo", lasting_python(), agent_path(state_dir), "--state-dir", state_dir.path, *words])
-
-
-def why_not_armed(state_dir: StateDir, run_id: str) -> str:
-    """Return the message for a run that has no guard."""
-    outcome, at, reason = last_outcome(state_dir, run_id)
-    if outcome == ROLLED_BACK:
-        return (f"run {run_id} was rolled back at {at} ({reason}). The node has its old state, apart from rules that "
-                "other programs manage.")
-    if outcome == CONFIRMATION:
-        return f"run {run_id} was confirmed at {at}, so its guard is no longer armed."
-    return f"run {run_id} has no guard armed on this node. Arm one with commit_guard first."
-
-
-def last_outcome(state_dir: StateDir, run_id: str) -> tuple[str, str, str]:
-    """Return how a run with a guard ended: outcome, time and reason. They are empty if another run ended since."""
-    if (state_dir.read_json(*CONFIRMED) or {}).get("run_id") == run_id:
-        # The rename has changed this time of the file.
-        return CONFIRMATION, format_time(os.stat(state_dir.file(*CONFIRMED)).st_ctime), CONFIRMATION
-    found = state_dir.read_json(*LAST)
-    if found is None or found.get("run_id") != run_id:
-        return "", "", ""
-    return str(found.get("outcome")), str(found.get("at")), str(found.get("reason"))
-
-
-def write_outcome(state_dir: StateDir, run_id: str, outcome: str, reason: str) -> None:
-    """Store how a run ended."""
-    state_dir.write_json({"run_id": run_id, "outcome": outcome, "at": format_time(time.time()), "reason": reason},
-                         *LAST)
-
-
-def status(state_dir: StateDir) -> dict[str, Any]:
-    """Return the status of the node, as ``commit_guard`` and the node agent show it."""
-    armed = read_armed(state_dir)
-    return {
-        "guard": armed.as_result(state_dir) if armed else None,
-        "last": state_dir.read_json(*LAST),
-        "written": state_dir.exists(*WRITTEN),
-        "unfinished": ["confirmation"] * state_dir.exists(*CONFIRMED) + ["rollback"] * is_rolling_back(state_dir),
-        "applied": [name.partition(".")[0] for name in state_dir.names(APPLIED)],
-        "pending": [name.partition(".")[0] for name in state_dir.names(PENDING)],
-        "previous": state_dir.exists(*PREVIOUS_SNAPSHOT),
-        "follow": read_runtime_file(FOLLOW_STATUS) or None,
-    }

@@ -12,7 +12,8 @@ from contextlib import contextmanager, suppress
 from ...state_dir import StateDir
 from ...stored.format import StateError
 from ..lock import locked
-from . import guard, writes
+from . import guard, runs
+from .history import why_not_armed
 
 #: A path, and its content; None if there was no such file.
 OldSetting = tuple[str, "str | None"]
@@ -24,9 +25,9 @@ def saving(state_dir: StateDir, run_id: str) -> Iterator[Callable[[str, str | No
     def save(path: str, content: str | None) -> None:
         armed, saved = guard.read_armed(state_dir), read(state_dir)
         if armed is None or armed.run_id != run_id:
-            raise StateError(f"guard: {guard.why_not_armed(state_dir, run_id)}")
+            raise StateError(f"guard: {why_not_armed(state_dir, run_id)}")
         if path not in dict(saved):
-            writes.note_sysctls(state_dir)
+            runs.update(state_dir, runs.of_guard(state_dir, armed)._replace(has_sysctls=True))
             files = [{"path": name, "content": text} for name, text in (*saved, (path, content))]
             state_dir.write_json({"files": files}, *guard.SYSTEM)
 

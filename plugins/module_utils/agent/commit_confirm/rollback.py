@@ -1,28 +1,30 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Roll a node back: a run that is not confirmed, or the last confirmed one.
+"""Roll a node back: a run that is armed, or one that has ended.
 
-A program can be killed at any moment, so every change of the state directory is one rename or one removal:
+The guard restores its snapshot. So does the undo of a run that has only followed the cluster. The undo of an edit
+writes the earlier options of the edited modules with the present objects; see ``followed_steps.py``.
+
+A program can be killed at any moment, so one rename or one removal decides each step:
 
 - *Confirm*: rename ``armed.json`` to ``confirmed.json``. From then on the new state stays. The next program under the
-  lock finishes what is left: last-applied configurations, previous state, timer.
+  lock finishes what is left: last-applied configurations, record, timer.
 - *Roll back*: restore the rules, then remove ``armed.json``, then the other files. As long as ``armed.json`` exists,
   the rollback can start again from the beginning.
-- *Roll back a confirmed run*: the same with ``rolling-back.json``, which is written first.
-- *Roll back the rules that were left to kube-proxy or Felix*: restore them, then change ``left.json``.
+- *Undo an ended run*: the same with the link ``undoing``, which is made first.
 
 A write can also fail at any moment. Before the deciding step, that is an error, and nothing has changed. After it, it
 is a warning: the file of that step stays, and ``valid_configurations`` tells what the other files should say.
-
 All functions need the lock.
 """
 
 from __future__ import annotations
 
+import os
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from ...netfilter.errors import NetfilterError
@@ -32,19 +34,20 @@ from ...node_state.from_kernel import KernelState
 from ...pods.records import write_pod_record
 from ...reconcile.iptables import route_localnet
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
-from ...state_dir import APPLIED, PENDING, StateDir, WriteError
+from ...state_dir import APPLIED, PENDING, StateDir
 from ...stored.format import StateError
 from .. import last_applied
-from ..earlier_runs import write_option_records
+from ..earlier_runs import ENDPOINTS, write_option_records
+from ..endpoint_pods import dead_endpoints, read_endpoint_pods
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..healing.confirmed_places import Places, note_rollback, places_before
 from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare
-from ..pod_entries import POD_MODULES, names_pods, write_unstored
-from . import clock, guard, history, later_changes, left_rules, old_settings, timer, writes
+from ..pod_entries import POD_MODULES, names_pods, read_unstored, write_unstored
+from . import clock, guard, old_settings, runs, timer
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
-from .rules_before import modules_with_rules
+from .history import History
 from .scope import RollbackScope
 from .snapshot import Snapshot, read_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
@@ -78,12 +81,12 @@ class RollbackPlan(NamedTuple):
     #: The modules whose rules are left to kube-proxy or Felix, and those that get the state before the run.
     left_modules: Sequence[str] = ()
     restored_modules: Sequence[str] = ()
-    #: The modules that had rules before the run. None if that is unknown.
-    rules_before: list[str] | None = None
     #: The places of Calico's jumps that healing must keep afterwards.
     places: Places = {}
-    #: What the modules that can name pods have in place of a last-applied configuration afterwards.
+    #: What modules have in place of a last-applied configuration afterwards.
     unstored: Sequence[Configuration] = ()
+    #: Says which endpoints of Services lead to no pod afterwards, or to another one.
+    dead_endpoints: Sequence[str] = ()
 
     def describe(self) -> list[str]:
         """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
@@ -115,14 +118,11 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     kube-proxy or Felix manages by now. Raises ``NetfilterError``.
     """
     declare(Purpose.ROLLBACK)
-    snapshot = read_snapshot(state_dir, guard.SNAPSHOT)
-    if snapshot is None:
-        raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
-    written = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
-    run = writes.read(state_dir, armed.run_id, armed.since)
+    snapshot, run = _read_snapshot(state_dir, guard.SNAPSHOT), runs.of_guard(state_dir, armed)
+    written = [module for module in MODULE_ORDER if module in run.modules]
     scope = RollbackScope(state_dir, run, written, takeover, is_armed=True)
     lost = scope.lost_by_reboot() if rebooted else []
-    steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope, lost), lock_timeout, lost)
+    steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope, maybe_lost=lost), lock_timeout, lost)
     # A run can replace a record without a write.
     recorded = [module for module in MODULE_ORDER if module in written or module in snapshot.records]
     kept, warnings = _left_to_follower(state_dir, snapshot, scope)
@@ -135,9 +135,17 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     return RollbackPlan(steps, _changed_records(snapshot, scope.changeable(recorded)),
                         _option_records(snapshot, scope.changeable()), list(kept.values()), not_restored,
                         [*warnings, *(scope.overridden() if any(steps) else ())], settings, scope.left_modules(),
-                        scope.changeable(scope.with_rules), modules_with_rules(snapshot),
+                        scope.changeable(scope.with_rules),
                         places_before(state_dir, snapshot, scope.changeable(scope.with_rules), armed.run_id),
-                        _unstored(snapshot, [*written, *lost]))
+                        [old for old in _unstored(snapshot.unstored, MODULE_ORDER)
+                         if old.module in (*written, *lost) or old != read_unstored(state_dir, old.module)])
+
+
+def _read_snapshot(state_dir: StateDir, path: Sequence[str]) -> Snapshot:
+    snapshot = read_snapshot(state_dir, (path[0], path[1]))
+    if snapshot is None:
+        raise StateError(f"{state_dir.file(*path)} is missing, so the old state is unknown")
+    return snapshot
 
 
 def _old_settings(state_dir: StateDir, warnings: list[str]) -> list[old_settings.OldSetting]:
@@ -166,28 +174,27 @@ def _left_to_follower(state_dir: StateDir, snapshot: Snapshot,
     return {}, idle_warnings(state_dir, snapshot.applied.get(SERVICE_MODULE), has_proxy)
 
 
-def _followed_steps(state_dir: StateDir, snapshot: Snapshot, scope: RollbackScope,
+def _followed_steps(state_dir: StateDir, snapshot: Snapshot, scope: RollbackScope, edited: Collection[str] = (),
                     maybe_lost: Sequence[str] = ()) -> list[FollowedStep]:
-    """Return the steps of those modules that keep the objects of the follower, or the pods of the node."""
-    with_pods = [module for module in scope.changeable([*scope.written, *maybe_lost])
-                 if names_pods(snapshot.configuration_of(module))]
-    modules = [module for module in MODULE_ORDER if module in (*scope.followed(), *with_pods)]
+    """Return the steps of those modules that keep the present objects, or the pods of the node."""
+    modules = [module for module in scope.changeable([*scope.written, *maybe_lost]) if module in scope.followed()
+               or module in edited or names_pods(snapshot.configuration_of(module))]
     if not modules:
         return []
     # This loads the code of all modules.
     from .followed_steps import plan_followed
 
-    return plan_followed(state_dir, snapshot, modules, scope.beside_felix)
+    return plan_followed(state_dir, snapshot, sorted({*modules}, key=MODULE_ORDER.index), scope.beside_felix, edited)
 
 
-def _unstored(snapshot: Snapshot, modules: Sequence[str]) -> list[Configuration]:
-    return [snapshot.unstored.get(module, Configuration(module, None)) for module in POD_MODULES if module in modules]
+def _unstored(configurations: Mapping[str, Configuration], modules: Sequence[str]) -> list[Configuration]:
+    return [configurations.get(module, Configuration(module, None)) for module in modules]
 
 
 def _steps(snapshot: Snapshot, scope: RollbackScope, followed: Sequence[FollowedStep], lock_timeout: int,
            maybe_lost: Sequence[str] = ()) -> list[Step]:
     """Return the steps that restore the rules of a run: from the snapshot, unless one of ``followed`` does it."""
-    repeated = {step.label for step in followed}
+    repeated = {step.label for step in followed if not step.follows_snapshot}
     others, lost = ([module for module in names if module not in (*repeated, *scope.beside_felix)]
                     for names in (scope.changeable(scope.with_rules), maybe_lost))
     own_parts = [*scope.left_modules(), *{*scope.beside_felix}.intersection(scope.with_rules).difference(repeated)]
@@ -211,8 +218,9 @@ def _restore(state_dir: StateDir, plan: RollbackPlan, log: Log) -> list[str]:
     route_localnet.settle()
     for configuration in plan.unstored:
         write_unstored(state_dir, configuration)
-        # A step that runs the module writes a new one. Without it, the follower and healing run the module.
-        write_pod_record(configuration.module, {})
+        if configuration.module in POD_MODULES:
+            # A step that runs the module writes a new one. Without it, the follower and healing run the module.
+            write_pod_record(configuration.module, {})
     restored = [*carry_out(plan.steps, log), *_describe_settings(plan.settings)]
     with _recording(log):
         note_rollback(state_dir, plan.places)
@@ -245,27 +253,19 @@ def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, loc
     with _recording(log):
         for configuration in plan.configurations:
             last_applied.store(state_dir, configuration)
-    with _recording(log):
-        left_rules.note_left(state_dir, armed.run_id, armed.since, plan.left_modules, guard.SNAPSHOT)
-    _disarm(state_dir, armed, "; ".join([reason, *plan.not_restored]), log)
+    _disarm(state_dir, armed, "; ".join([reason, *plan.not_restored]), plan.left_modules, log)
     nothing = "nothing" if plan.not_restored else "nothing, because nothing had changed"
     log(f"run {armed.run_id} is rolled back; restored: {', '.join(restored) or nothing}")
 
 
-def _disarm(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log) -> None:
+def _disarm(state_dir: StateDir, armed: ArmedGuard, reason: str, left: Sequence[str], log: Log) -> None:
     """Record a rollback, as far as the disk allows."""
     # If armed.json cannot be removed, the run must neither write nor be confirmed.
     clock.run_out(armed.run_id, armed.since)
     with _recording(log):
-        # An earlier release has not noted the run when it armed the guard.
-        history.add(state_dir, history.Run(armed.run_id, armed.since, guard.ROLLED_BACK))
-    with _recording(log):
-        try:
-            guard.write_outcome(state_dir, armed.run_id, guard.ROLLED_BACK, reason)
-        except WriteError:
-            # It would name the run before this one as the last.
-            state_dir.remove(*guard.LAST)
-            raise
+        runs.update(state_dir, runs.of_guard(state_dir, armed)._replace(
+            outcome=runs.ROLLED_BACK, ended=time.time(), reason=reason, is_told=reason.startswith(guard.REQUESTED),
+            left=left))
     with _recording(log):
         state_dir.remove(*guard.ARMED)
     timer.stop(state_dir, armed.timer, armed.run_id)
@@ -273,98 +273,84 @@ def _disarm(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log) -> No
         remove_guard_files(state_dir)
 
 
-def plan_previous(state_dir: StateDir, lock_timeout: int, takeover: bool = False) -> RollbackPlan:
-    """Return what undoes the last confirmed run.
-
-    Raises ``NetfilterError``, also if no run that changed the node was confirmed.
-    """
-    previous = read_snapshot(state_dir, guard.PREVIOUS_SNAPSHOT)
-    if previous is None:
-        raise StateError("there is no previous state to roll back to: no run that changed this node was confirmed "
-                         f"({state_dir.file(*guard.PREVIOUS_SNAPSHOT)} does not exist)")
-    return _plan_ended_run(state_dir, previous, _scope_of_previous(state_dir, takeover), lock_timeout)
-
-
-def plan_left(state_dir: StateDir, run: history.Run, lock_timeout: int, takeover: bool = False) -> RollbackPlan:
-    """Return what restores the rules that the rollback of a run has left. Raises ``NetfilterError``."""
-    path = left_rules.snapshot_path(run.run_id, run.since)
-    snapshot = read_snapshot(state_dir, path)
-    if snapshot is None:
-        raise StateError(f"{state_dir.file(*path)} is missing, so the old state is unknown")
-    modules = left_rules.read(state_dir, history.read(state_dir)).get((run.run_id, run.since), [])
-    scope = RollbackScope(state_dir, writes.read(state_dir, run.run_id, run.since), modules, takeover)
-    plan = _plan_ended_run(state_dir, snapshot, scope, lock_timeout)
-    return plan._replace(configurations=[configuration for configuration in plan.configurations
-                                         if configuration.module in plan.restored_modules])
-
-
-def _plan_ended_run(state_dir: StateDir, previous: Snapshot, scope: RollbackScope, lock_timeout: int) -> RollbackPlan:
-    """Return what restores the rules and configurations of a run whose guard is no longer armed."""
-    followed = _followed_steps(state_dir, previous, scope)
-    kept, warnings = _left_to_follower(state_dir, previous, scope)
-    old = {**previous.applied, **kept}
-    old.update((step.label, step.configuration) for step in followed if step.label in previous.applied)
-    configurations = [old.get(module, Configuration(module, None)) for module in scope.written
-                      if last_applied.read(state_dir, APPLIED, module) != old.get(module)]
-    steps, modules = _steps(previous, scope, followed, lock_timeout), scope.changeable(scope.written)
-    return RollbackPlan(steps, _changed_records(previous, modules), _option_records(previous, modules), configurations,
-                        scope.left_rules(), [*warnings, *(scope.overridden() if any(steps) else ())], (),
-                        scope.left_modules(), scope.changeable(scope.with_rules), modules_with_rules(previous),
-                        places_before(state_dir, previous, scope.changeable(scope.with_rules)),
-                        _unstored(previous, scope.written))
+def plan_undo(state_dir: StateDir, history: History, run: runs.Run, lock_timeout: int,
+              takeover: bool = False) -> RollbackPlan:
+    """Return what undoes a confirmed run, or the rules that a rollback has left. Raises ``NetfilterError``."""
+    snapshot = _read_snapshot(state_dir, run.snapshot)
+    scope = RollbackScope(state_dir, run, history.open_modules(run), takeover)
+    kept, warnings = _left_to_follower(state_dir, snapshot, scope)
+    followed = _followed_steps(state_dir, snapshot, scope, run.edited)
+    rewritten = {step.label: step.configuration for step in followed}
+    steps, modules = _steps(snapshot, scope, followed, lock_timeout), scope.changeable(scope.written)
+    applied = {**_with_present_objects(state_dir, snapshot, {*run.edited} - {*modules}), **kept}
+    applied.update({module: rewritten[module] for module in rewritten if module in snapshot.applied})
+    configurations = [applied.get(module, Configuration(module, None))
+                      for module in (scope.written if run.outcome == runs.CONFIRMED else modules)
+                      if last_applied.read(state_dir, APPLIED, module) != applied.get(module)]
+    unstored = _unstored({module: rewritten.get(module, old) for module, old in snapshot.unstored.items()},
+                         scope.written)
+    options = _option_records(snapshot, modules)
+    if SERVICE_MODULE in {*options} & {*rewritten}:
+        options[SERVICE_MODULE] = {**options[SERVICE_MODULE], ENDPOINTS: read_endpoint_pods()}
+    plan = RollbackPlan(steps, _changed_records(snapshot, modules), options, configurations, scope.left_rules(),
+                        [*warnings, *(scope.overridden() if any(steps) else ())], (), scope.left_modules(), modules,
+                        places_before(state_dir, snapshot, scope.changeable(scope.with_rules)), unstored)
+    return plan._replace(dead_endpoints=_dead_endpoints(state_dir, scope, plan))
 
 
-def _scope_of_previous(state_dir: StateDir, takeover: bool) -> RollbackScope:
-    run, modules = history.writes_of_last_change(state_dir), guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
-    if only_stored := {*modules} - {*run.with_rules(modules)}:
-        # The rules of a later change stay, so the configuration that belongs to them must stay, too.
-        kept = only_stored.intersection(later_changes.read(state_dir).times)
-        modules = [module for module in modules if module not in kept]
-    return RollbackScope(state_dir, run, modules, takeover)
+def _with_present_objects(state_dir: StateDir, snapshot: Snapshot,
+                          modules: Collection[str]) -> dict[str, Configuration]:
+    """Return the last-applied configurations of a snapshot. Those of some modules get the present objects."""
+    return {module: old.with_objects_of(last_applied.read(state_dir, APPLIED, module) or old) if module in modules
+            else old for module, old in snapshot.applied.items()}
 
 
-def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT, takeover: bool = False) -> None:
-    """Undo the last confirmed run. Raises ``NetfilterError`` if that fails. ``finish`` does the rest then."""
-    plan = plan_previous(state_dir, lock_timeout, takeover)
+def _dead_endpoints(state_dir: StateDir, scope: RollbackScope, plan: RollbackPlan) -> list[str]:
+    """Return that field of a plan. kube-proxy and the follower keep their endpoints up to date."""
+    if scope.owners[SERVICE_MODULE].programs or is_followed_node(state_dir):
+        return []
+    stored, unstored = (next((old for old in restored if old.module == SERVICE_MODULE), None)
+                        for restored in (plan.configurations, plan.unstored))
+    noted = plan.options[SERVICE_MODULE].get(ENDPOINTS, {}) if SERVICE_MODULE in plan.options else read_endpoint_pods()
+    # Nothing that only this check needs may stop an undo.
+    with suppress(NetfilterError, ValueError, KeyError):
+        stored = stored or last_applied.read(state_dir, APPLIED, SERVICE_MODULE)
+        return dead_endpoints(stored if stored and stored.params
+                              else unstored or read_unstored(state_dir, SERVICE_MODULE), noted)
+    return []
+
+
+def undo(state_dir: StateDir, run: runs.Run, log: Log, lock_timeout: int = LOCK_TIMEOUT,
+         takeover: bool = False) -> None:
+    """Carry out ``plan_undo``. Raises ``NetfilterError`` if that fails. ``finish`` does the rest then."""
+    history = History(state_dir)
+    plan = plan_undo(state_dir, history, run, lock_timeout, takeover)
     if not guard.is_rolling_back(state_dir):
-        state_dir.write_json({"since": time.time()}, *guard.ROLLING_BACK)
-    restored = _restore(state_dir, plan, log)
-    for sentence in plan.not_restored:
-        log(f"warning: {sentence}")
-    restored += _describe_configurations(plan.configurations)
-    with _recording(log):
-        for configuration in plan.configurations:
-            last_applied.store(state_dir, configuration)
-        _note_left_by_previous(state_dir, plan)
-        history.mark_undone(state_dir)
-        for path in guard.ROLLING_BACK_FILES:
-            state_dir.remove(*path)
-        later_changes.clear_runtime_files()
-        later_changes.clear_stored(state_dir)
-    log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
-
-
-def _note_left_by_previous(state_dir: StateDir, plan: RollbackPlan) -> None:
-    runs = history.read(state_dir)
-    if change := history.last_change(runs):
-        # A repeated rollback must not take the rules of a program that has started since for those of the run.
-        if change.outcome == guard.CONFIRMATION:
-            left_rules.note_left(state_dir, change.run_id, change.since, plan.left_modules, guard.PREVIOUS_SNAPSHOT)
-        left_rules.note_restored(state_dir, runs[runs.index(change):], plan.restored_modules)
-
-
-def roll_back_left(state_dir: StateDir, run: history.Run, log: Log, lock_timeout: int, takeover: bool) -> None:
-    """Restore the rules that the rollback of a run has left. Raises ``NetfilterError``, and can then be repeated."""
-    plan = plan_left(state_dir, run, lock_timeout, takeover)
+        state_dir.link((run.snapshot[0], run.snapshot[1]), guard.UNDOING, is_symbolic=True)
     restored = [*_restore(state_dir, plan, log), *_describe_configurations(plan.configurations)]
     for sentence in plan.not_restored:
         log(f"warning: {sentence}")
     with _recording(log):
         for configuration in plan.configurations:
             last_applied.store(state_dir, configuration)
-        runs = history.read(state_dir)
-        left_rules.note_restored(state_dir, runs[runs.index(run):], plan.restored_modules)
-    log(f"the rules that were left of run {run.run_id} are rolled back; restored: {', '.join(restored) or 'nothing'}")
+        history.note_undone(run, plan.restored_modules, plan.left_modules)
+        _end_undo(state_dir)
+    log(f"{f'run {run.run_id}' if run.run_id else 'the last confirmed run'} is rolled back; restored: "
+        f"{', '.join(restored) or 'nothing'}")
+
+
+def _end_undo(state_dir: StateDir) -> None:
+    for path in guard.ROLLING_BACK_FILES:
+        state_dir.remove(*path)
+
+
+def interrupted_undo(state_dir: StateDir, history: History) -> runs.Run | None:
+    """Return the run whose undo has begun, and is not recorded."""
+    run = history.last_change if guard.is_rolling_back(state_dir) else None
+    if state_dir.exists(*guard.UNDOING):
+        target = os.path.realpath(state_dir.file(*guard.UNDOING))
+        run = next((run for run in history.runs if os.path.realpath(state_dir.file(*run.snapshot)) == target), None)
+    return run if run and history.open_modules(run) else None
 
 
 def _describe_configurations(configurations: Sequence[Configuration]) -> list[str]:
@@ -385,8 +371,12 @@ def finish(state_dir: StateDir, log: Log, reason: str) -> None:
     if armed is not None:
         roll_back(state_dir, armed, reason, log, rebooted=True)
     if guard.is_rolling_back(state_dir):
-        log("finishing the interrupted rollback of the last confirmed run")
-        roll_back_previous(state_dir, log)
+        log("finishing the interrupted rollback of a confirmed run")
+        if run := interrupted_undo(state_dir, History(state_dir)):
+            undo(state_dir, run, log)
+        else:
+            with _recording(log):
+                _end_undo(state_dir)
     with _recording(log):
         remove_guard_files(state_dir)
 
@@ -398,10 +388,8 @@ def valid_configurations(state_dir: StateDir) -> list[Configuration]:
         for module in MODULE_ORDER:
             if pending := last_applied.read(state_dir, PENDING, module):
                 configurations[module] = pending
-    if guard.is_rolling_back(state_dir) and (previous := read_snapshot(state_dir, guard.PREVIOUS_SNAPSHOT)):
-        scope = _scope_of_previous(state_dir, takeover=False)
-        kept, _warnings = _left_to_follower(state_dir, previous, scope)
-        for module in scope.written:
-            configurations[module] = kept.get(module) or previous.applied.get(module, Configuration(module, None))
+    if guard.is_rolling_back(state_dir) and (run := interrupted_undo(state_dir, history := History(state_dir))):
+        plan = plan_undo(state_dir, history, run, LOCK_TIMEOUT)
+        configurations.update({configuration.module: configuration for configuration in plan.configurations})
     return [configurations[module] for module in MODULE_ORDER
             if module in configurations and configurations[module].params is not None]

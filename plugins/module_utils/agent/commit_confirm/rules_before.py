@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 
 from ...kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP, MARK_MASQ, POSTROUTING
 from ...netfilter.errors import NetfilterError
@@ -14,23 +13,14 @@ from ...netfilter.model import Tables
 from ...netfilter.nftables.model import NftTable
 from ...netfilter.nftables.own_table import PREFIXES
 from ...reconcile.owner import SERVICE_MODULE
-from ...state_dir import StateDir
 from ..last_applied import MODULE_ORDER
 from .own_parts import parts_in
 from .owned import OwnedState
 from .parts import PART_OWNERS, parse_parts
-from .snapshot import Snapshot, read_snapshot
+from .snapshot import Snapshot
 
 #: A kubelet or a CNI plugin can fill these chains on a node that has no rules for Services.
 _OF_ANY_NODE = (FIREWALL, MARK_DROP, MARK_MASQ, POSTROUTING)
-
-
-def read_rules_before(state_dir: StateDir, path: tuple[str, str]) -> list[str] | None:
-    """Return the result of :func:`modules_with_rules` for a file; None if it is missing or damaged."""
-    with suppress(NetfilterError):
-        if snapshot := read_snapshot(state_dir, path):
-            return modules_with_rules(snapshot)
-    return None
 
 
 def modules_with_rules(snapshot: Snapshot) -> list[str] | None:

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ...netfilter.kernel.process_tree import read_process
 from ...netfilter.kernel.programs import OtherProgram, describe
 from ...node_state.from_kernel import KernelState
 from ...reconcile.owner import Owner, OwnerKind, owner_of, processes_of
 from ...state_dir import StateDir
 from ..last_applied import MODULE_ORDER
-from .writes import RunWrites, identities
+from .runs import RULES, Run
 
 
 def _processes() -> KernelState:
@@ -20,21 +21,26 @@ def _processes() -> KernelState:
     return KernelState(read_only=True)
 
 
+def _identities(programs: Sequence[OtherProgram]) -> list[str]:
+    """Return a text for each process, which a later process with the same id does not have."""
+    return [f"{process.pid} {process.started}" for program in programs if (process := read_process(int(program.pid)))]
+
+
 def programs_by_module() -> dict[str, list[str]]:
-    """Return the value of ``RunWrites.programs`` for a guard that is armed now."""
+    """Return the value of ``Run.programs`` for a guard that is armed now."""
     node = _processes()
-    return {module: identities(processes_of(module, node)()) for module in MODULE_ORDER}
+    return {module: _identities(processes_of(module, node)()) for module in MODULE_ORDER}
 
 
 class RollbackScope:
     """The modules that the rollback of one run concerns."""
 
-    def __init__(self, state_dir: StateDir, run: RunWrites, written: Sequence[str], takeover: bool,
+    def __init__(self, state_dir: StateDir, run: Run, written: Sequence[str], takeover: bool,
                  is_armed: bool = False) -> None:
-        """``written``: the modules in the run's ``written.json``. ``takeover``: the option of the rollback."""
+        """``written``: the modules to roll back. ``takeover``: the option of the rollback."""
         node, self._run = _processes(), run
         #: The modules that have written anything, and those that have written rules.
-        self.written, self.with_rules = written, run.with_rules(written)
+        self.written, self.with_rules = written, [module for module in written if run.modules.get(module) == RULES]
         #: The modules that have written only the collection's own table. No other program owns that.
         self.beside_felix = run.beside_felix
         self.owners: dict[str, Owner] = {}
@@ -42,7 +48,8 @@ class RollbackScope:
             find_programs = tuple if module in run.beside_felix else processes_of(module, node)
             # Nobody can give a timer an option, so the takeover of a run covers its guard. After the confirmation,
             # a restart may mean that the program has been given the rules back.
-            has_taken_over = module in run.takeovers and (is_armed or run.has_seen(module, find_programs()))
+            has_taken_over = module in run.takeovers and (is_armed or any(
+                identity in (run.programs or {}).get(module, ()) for identity in _identities(find_programs())))
             self.owners[module] = owner_of(find_programs, takeover or has_taken_over, state_dir)
 
     def changeable(self, modules: Sequence[str] = MODULE_ORDER) -> list[str]:

@@ -20,7 +20,7 @@ from .. import last_applied
 from ..earlier_runs import read_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record
 from ..last_applied import Configuration
-from ..pod_entries import POD_MODULES, read_unstored
+from ..pod_entries import read_unstored
 from .own_parts import read_own_tables
 from .owned import TABLES, OwnedState
 from .parts import read_parts
@@ -53,7 +53,7 @@ class Snapshot(NamedTuple):
     taken_over: Mapping[str, Configuration] = {}
     #: The text of the collection's own table by family, None if there was none. Empty if that is unknown.
     own_tables: Mapping[str, str | None] = {}
-    #: The configurations of tasks that name pods, and have stored none.
+    #: The configurations of tasks that have stored none.
     unstored: Mapping[str, Configuration] = {}
     #: Only without such a configuration: the fields of a ``SelectedPod`` for each pod of the egress entries.
     pods: Sequence[Sequence[Any]] = ()
@@ -77,7 +77,7 @@ def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
                     read_parts(node), {module: read_record(module) for module in ENTRY_MODULES},
                     {module: read_option_records(module) for module in last_applied.MODULE_ORDER},
                     own_tables=read_own_tables(node),
-                    unstored={module: unstored for module in POD_MODULES
+                    unstored={module: unstored for module in last_applied.MODULE_ORDER
                               if (unstored := read_unstored(state_dir, module)).params is not None})
 
 

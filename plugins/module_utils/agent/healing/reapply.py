@@ -23,7 +23,6 @@ from ...runtime_files import write_runtime_file
 from ...state_dir import APPLIED, StateDir
 from ...stored.format import StateError
 from .. import last_applied
-from ..commit_confirm.later_changes import keeping_time
 from ..entry_records import write_records
 from ..follow.followed import FollowedObjects, objects_for
 from ..followed_input import as_items
@@ -133,8 +132,7 @@ def _update_markers(state_dir: StateDir, configuration: Configuration, present: 
     if present == configuration:
         return True
     try:
-        with keeping_time(state_dir, configuration.module):
-            last_applied.store(state_dir, present)
+        last_applied.store(state_dir, present)
     except StateError as error:
         log(f"{configuration.module}: the markers of its last-applied configuration cannot be updated: {error}")
         return False

@@ -18,7 +18,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ....module_utils.agent.commit_confirm.writes import RULES, SYSCTLS, has_undo
+from ....module_utils.agent.commit_confirm.runs import RULES, SYSCTLS, has_undo
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.system.system_change import SystemChange
 from ...common.report.system_lines import short_text
@@ -51,10 +51,15 @@ class HostTurn(NamedTuple):
 
     @property
     def wrote(self) -> Sequence[str]:
-        """What the node keeps of a guarded write; see ``RunWrites.kinds``."""
+        """What the node keeps of a guarded write; see ``Run.kinds``."""
         if not self.member.is_confirmed:
             return ()
         return self.member.confirmed.wrote if self.member.confirmed else [RULES]
+
+    @property
+    def has_edits(self) -> bool:
+        """Whether the node has confirmed other options."""
+        return bool(self.member.confirmed and self.member.confirmed.has_edits)
 
     @property
     def kept_write(self) -> records.WriteEnded:
@@ -99,7 +104,7 @@ class HostProgress:
     #: The runs whose guard has ended, and whether the node has said which guard it has.
     ended_guards: set[str] = field(default_factory=set)
     has_told_guards: bool = False
-    #: The runs that the playbook rollback has found undoable, and the one that it has undone.
+    #: The runs that the node can undo, and the one that the playbook rollback has undone.
     undoable_runs: Sequence[str] | None = None
     undone: records.RunUndone | None = None
     #: The reason for each run of an earlier command that the node has rolled back by itself.
@@ -196,17 +201,11 @@ class HostProgress:
 
     @property
     def undoable_turn(self) -> HostTurn | None:
-        """Its last confirmed turn that has an undo. A node stores only the state before its last change."""
+        """Its last confirmed turn that has an undo."""
         for turn in reversed(self.turns):
             if turn.member.is_taken_back or has_undo(turn.wrote):
                 return None if turn.member.is_taken_back else turn
         return None
-
-    @property
-    def has_replaced_undo(self) -> bool:
-        """Whether the node can no longer undo a run of an earlier command."""
-        return any(has_undo(turn.member.confirmed.wrote if turn.member.confirmed else turn.wrote)
-                   for turn in self.turns)
 
     def modules(self) -> list[str]:
         """Return the modules whose changes the node keeps."""

@@ -175,10 +175,12 @@ class ConfirmSent(BatchRecord):
 class Confirmed(BatchRecord):
     """The node keeps the write."""
 
-    #: See ``RunWrites.kinds``.
+    #: See ``Run.kinds``.
     wrote: Sequence[str]
     #: The modules that had rules before the run; None if that is unknown.
     rules_before: Sequence[str] | None = None
+    #: Whether modules have got other options.
+    has_edits: bool = False
 
 
 @dataclass(frozen=True)
@@ -268,7 +270,7 @@ class OwnTaskWrote(JournalRecord):
 
 @dataclass(frozen=True)
 class RunsRead(JournalRecord):
-    """The playbook rollback has read the history of the node."""
+    """The node has said which runs it can undo."""
 
     undoable: Sequence[str]
 

@@ -19,7 +19,7 @@ from . import outcomes, records
 from .entries import JournalEntry, JournalStep
 from .outcomes import Outcome
 from .permission import JournalBatch, stop_of, why_not
-from .progress import PLAYBOOK_WORK, HostProgress
+from .progress import PLAYBOOK_WORK, HostProgress, HostTurn
 
 #: The values of ``command``. The result of a write also has the earlier writes of its command.
 ROLE, APPLY = WRITES = ("role", "apply")
@@ -72,13 +72,18 @@ class CommandResult:
         ``with_uncertain``: also the hosts that may have its rules without a confirmation, or may get them next.
         """
         hosts_by_run = defaultdict(list)
+        with_edits = {turn.run_id for host in self.hosts.values() for turn in host.turns if turn.has_edits}
         for name, host in self.hosts.items():
             for turn in host.turns:
-                may_follow = self.is_write and turn.member.turn.is_guarded and not (
-                    self.is_ended or turn.member.is_complete or turn.member.undo)
-                if turn is host.undoable_turn or (with_uncertain and (turn.is_uncertain or may_follow)):
+                # The undo of an edit leaves the nodes alone on which its run has only followed the cluster.
+                is_undone = turn is host.undoable_turn and (turn.has_edits or turn.run_id not in with_edits)
+                if is_undone or (with_uncertain and (turn.is_uncertain or self._may_follow(turn))):
                     hosts_by_run[turn.run_id].append(name)
         return {run_id: hosts_by_run[run_id] for run_id in reversed(self.runs) if run_id in hosts_by_run}
+
+    def _may_follow(self, turn: HostTurn) -> bool:
+        member = turn.member
+        return self.is_write and member.turn.is_guarded and not (self.is_ended or member.is_complete or member.undo)
 
     def stranded_addresses(self) -> dict[str, list[str]]:
         """Return the floating IPs that the command has left on no node, by their old host."""

@@ -3,23 +3,12 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Gives the losses of one host their causes.
 
-A loss belongs to an edit unless something shows another cause. So less evidence never lets more through: the node's
-search only clears a loss of a run that also has edits, and if that search is cut short, the loss stays with them.
-A run without edits needs no search.
+The node's search finds the step in which a connection is lost: drift, the cluster or the edit; see
+``commands/patches.py``. A loss belongs to the edit unless something shows another cause, so less evidence never lets
+more through. A run without edits needs no search.
 
-=================================================================== ===================
-lost connections                                                    cause
-=================================================================== ===================
-another Service, floating IP or process had their address and port  ``CLAIM``
-only modules with ``state: absent`` take them                       ``REMOVAL``
-their Service, or each EndpointSlice of it, is not in the input     ``MISSING_SERVICE``
-the same, if ``missing_services.py`` shows that it is deleted       ``CLUSTER``
-their Service is in the input, and has changed                      ``CLUSTER``
-their floating IP has led to a pod that is gone                     ``CLUSTER``
-the rules of the last run come back                                 ``REPAIR``
-node ports on localhost that have not worked, or that a mode lacks  none
-all others, also through pools and kube-proxy's ConfigMap           ``EDIT``
-=================================================================== ===================
+An export can be partial. So a Service that it lacks is the cluster's change only if ``missing_services.py`` shows that
+it is deleted, and a floating IP only if its pod is shown to be gone. Pools are edits also in an export.
 """
 
 from __future__ import annotations
@@ -29,7 +18,7 @@ from functools import cached_property
 from ipaddress import ip_network
 from itertools import product
 
-from ....module_utils.commands.patches import DRIFT, OPTION, STATE
+from ....module_utils.commands.patches import DRIFT, OBJECTS, OPTION, STATE
 from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.outlook_fields import PatchCause
 from ....module_utils.trace.compare.frontends import FrontendChange
@@ -59,19 +48,19 @@ class HostCauses:
         """Return the cause of lost connections. If they have several, a refused one counts."""
         if change.failure == Failure.DISPLACED:
             return Cause.CLAIM
+        edits = self._edits
         if self.only_removes:
-            return Cause.REMOVAL
-        if change.failure == Failure.OTHER_SOURCE and not self._edits.removing:
+            return self._of_removal(change)
+        if change.failure == Failure.OTHER_SOURCE and not edits.removing:
             # Neither an export nor a repair takes an entry from its list.
             return Cause.EDIT
-        edits = self._edits
         patches = [edits.of_all_rows] if edits.of_all_rows else edits.rows.get(change.key)
         if _is_only_on_localhost(change) and (edits.lacks_localnet or _MODE in edits.options):
-            return None
+            return Cause.IN_USE if change.key in (edits.used or ()) else None
         return worst([self._of_patch(change, patch) for patch in patches]) if patches else self._without_search(change)
 
-    def of_floating_ip(self, address: str) -> Cause:
-        """Return why a floating IP leaves its pod on this host."""
+    def of_floating_ip(self, address: str, is_before_edit: bool = False) -> Cause:
+        """Return why a floating IP leaves its pod on this host. ``is_before_edit``: the search has shown that."""
         if self.only_removes:
             return Cause.REMOVAL
         outlook, edits = self._outlook, self._edits
@@ -82,7 +71,7 @@ class HostCauses:
             return Cause.CLUSTER
         # An input that has the Pod at this address is not partial.
         is_shown = self._is_preview or (_FLOATING_IP in edits.with_same_lists and pod in edits.exported_pods)
-        return Cause.CLUSTER if is_shown and not edits.options else Cause.EDIT
+        return Cause.CLUSTER if is_shown and (is_before_edit or not edits.options) else Cause.EDIT
 
     def of_lost_effect(self, finding: MissingEffect) -> Cause:
         """Return why an entry that stays loses its effect."""
@@ -131,14 +120,20 @@ class HostCauses:
             return any(module != KUBE_PROXY for module in self._edits.changing)
         return any(True for kind in (POOLS, BLOCKED_RANGES, EGRESS_ENTRIES) for _change in self._outlook.changes(kind))
 
+    def _of_removal(self, change: Change) -> Cause:
+        is_refused = self._edits.is_removal and change.service and self._edits.is_used(change.key)
+        return Cause.IN_USE if is_refused else Cause.REMOVAL
+
     def _of_patch(self, change: Change, patch: PatchCause) -> Cause:
         if patch.kind in (STATE, OPTION):
             return Cause.REMOVAL if patch.kind == STATE else Cause.EDIT
         if patch.module == KUBE_PROXY and change.service:
-            return self._of_service(change)
+            return self._of_service(change, patch.kind == OBJECTS)
         if patch.kind == DRIFT:
             return Cause.REPAIR
-        return self.of_floating_ip(change.floating_ip) if patch.module == _FLOATING_IP else Cause.EDIT
+        if patch.module == _FLOATING_IP:
+            return self.of_floating_ip(change.floating_ip, patch.kind == OBJECTS)
+        return Cause.EDIT
 
     def _without_search(self, change: Change) -> Cause:
         if not change.service:
@@ -147,11 +142,11 @@ class HostCauses:
         is_certain = change.service_name in self._edits.missing or change.reason == NO_ENDPOINTS
         return self._of_service(change) if is_certain or not (self._has_edits or change.entries) else Cause.EDIT
 
-    def _of_service(self, change: Change) -> Cause:
+    def _of_service(self, change: Change, is_before_edit: bool = False) -> Cause:
         edits, name = self._edits, change.service_name
         if self._has_all_services or name in self.deleted:
             return Cause.CLUSTER
-        if KUBE_PROXY in edits.with_edited_lists or change.key in edits.unexplained:
+        if (KUBE_PROXY in edits.with_edited_lists and not is_before_edit) or change.key in edits.unexplained:
             return Cause.EDIT
         may_be_missing = not edits.has_compared_services and change.frontend == FrontendChange.REMOVED
         return Cause.MISSING_SERVICE if name in edits.missing or may_be_missing else Cause.CLUSTER

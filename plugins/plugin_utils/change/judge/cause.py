@@ -23,6 +23,8 @@ class Cause(TextEnum):
     CLAIM = "claim"
     #: The input lacks a Service, and nothing shows that the cluster has deleted it.
     MISSING_SERVICE = "missing Service"
+    #: Tracked connections use what would otherwise end without a question.
+    IN_USE = "in use"
     #: The cluster has changed or deleted an object.
     CLUSTER = "cluster"
     #: The rules of the node's last run come back.

@@ -5,15 +5,26 @@
 
 from __future__ import annotations
 
-from ....module_utils.reconcile.node_harm import ANSWERED, BLOCKED_CLIENTS, BRIDGE, EXTERNAL_IP, OLDER, NodeHarm
+from ....module_utils.reconcile.node_harm import (
+    ANSWERED,
+    BLOCKED_CLIENTS,
+    BRIDGE,
+    DROPPED,
+    EXTERNAL_IP,
+    LOCALHOST_PORTS,
+    OLDER,
+    NodeHarm,
+)
 from .cause import Cause
 
 CAUSE_OF_KIND = {BRIDGE: Cause.EDIT, EXTERNAL_IP: Cause.CLAIM, OLDER: Cause.OLDER_OBJECTS,
-                 BLOCKED_CLIENTS: Cause.BLOCKED_CLIENT}
+                 BLOCKED_CLIENTS: Cause.BLOCKED_CLIENT, LOCALHOST_PORTS: Cause.IN_USE, DROPPED: Cause.EDIT}
 
 
 def title_of(harm: NodeHarm) -> str:
     """Return the title of its entry in the summary."""
     if harm.kind == ANSWERED:
         return f"address {harm.subject}"
+    if harm.kind == DROPPED:
+        return f"{'egress' if '/' in harm.subject else 'floating IP'} {harm.subject}"
     return f"bridge {harm.subject}" if harm.kind == BRIDGE else harm.subject

@@ -38,6 +38,13 @@ class RunEdits(NamedTuple):
     exported_pods: Collection[str] = ()
     lacks_localnet: bool = False
     balancer_pools: Collection[str] = ()
+    is_removal: bool = False
+    #: The keys of the losses that tracked connections use; None if that is unknown.
+    used: Collection[str] | None = ()
+
+    def is_used(self, key: str) -> bool:
+        """Return whether connections may use a loss."""
+        return self.used is None or key in self.used
 
     @classmethod
     def of(cls, modules: Sequence[ModuleResult]) -> RunEdits:
@@ -57,14 +64,15 @@ def _with_search(edits: RunEdits, found: FoundCauses) -> RunEdits:
 
 
 def _with_facts(edits: RunEdits, found: FoundCauses) -> RunEdits:
-    lists, losses = found.get("edited_lists", {}), found.get("service_losses")
+    lists, losses, use = found.get("edited_lists", {}), found.get("service_losses"), found.get("use", {})
     edits = edits._replace(
         with_edited_lists=[module for module in lists if lists[module]],
         with_same_lists=[module for module in lists if not lists[module]],
         knows_old_services="services" in found or "first_services" in found,
         unlisted={*found.get("unlisted_services", ())}, unexported={*found.get("unexported_endpoints", ())},
         exported_pods={*found.get("exported_pods", ())}, lacks_localnet=found.get("lacks_localnet", False),
-        balancer_pools=found.get("balancer_pools", ()))
+        balancer_pools=found.get("balancer_pools", ()),
+        is_removal=found.get("is_removal", False), used=None if "unknown" in use else {*use.get("paths", ())})
     if losses is None:
         return edits
     return edits._replace(has_compared_services=True, missing=losses["missing"],

@@ -30,7 +30,7 @@ from typing import NamedTuple
 
 from ....module_utils.expectations.results import NodePaths
 from ....module_utils.netfilter.nftables.egress_rules import source_name_of
-from ....module_utils.reconcile.node_harm import NodeHarm
+from ....module_utils.reconcile.node_harm import DROPPED, NodeHarm
 from ....module_utils.reconcile.result import UNKNOWN_LOCKOUT
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
@@ -219,10 +219,17 @@ def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remar
              *(harm for floating in floating_ips for harm in _of_floating_ip(floating, causes)),
              *(harm for remark, its_hosts in (remarks or {}).items()
                for harm in _of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
+    harms = _without_remapped(harms, floating_ips)
     missing = missing_effects(hosts, floating_ips)
     ruled, used = _ruled([*harms, *_of_lost_effects(missing, harms, causes)], hosts)
     return Verdict(_joined(ruled), floating_ips, moved, _unused_entries(hosts, used), bool(failed),
                    _exact_names(ruled, hosts), expectations, missing, {host: causes[host].deleted for host in hosts})
+
+
+def _without_remapped(harms: Iterable[Harm], floating_ips: Iterable[FleetFloatingIP]) -> list[Harm]:
+    """A floating IP that gets another pod is not dropped."""
+    kept = {floating.address for floating in floating_ips if floating.after}
+    return [harm for harm in harms if not (harm.of_node and harm.of_node.kind == DROPPED and harm.subject in kept)]
 
 
 def _expectations(hosts: Mapping[str, HostEvidence], other_paths: Mapping[str, NodePaths],

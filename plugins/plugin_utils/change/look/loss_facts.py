@@ -11,8 +11,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ....module_utils.agent.pod_entries import POD_MODULES
 from ....module_utils.felix.address_names import FLOATING_IPS
-from ....module_utils.pods.cluster_pods import ClusterPods
+from ....module_utils.pods.cluster_pods import ClusterPods, PodLocation
+from ....module_utils.pods.selection import selected_pods
+from ....module_utils.reconcile.node_harm import DROPPED, HARMS, NodeHarm
 from ....module_utils.reconcile.outlook_fields import FoundCauses, MissingService
 from ...common.cluster.listed_services import unlisted_services
 from ...common.cluster.reduce import ReducedFile
@@ -33,12 +36,32 @@ def note_unchanged_services(settings: HostSettings, result: Mapping[str, Any]) -
         note_witness(settings.host, Witness(settings.node_names(KUBE_PROXY), {}, True))
 
 
+def add_dropped_entries(module: str, settings: HostSettings, sent: Mapping[str, Any], result: dict[str, Any]) -> None:
+    """Give a module's result a harm for each of its ``dropped_entries`` that has a pod on this host."""
+    for name, selector, has_pod in result.pop(DROPPED, ()):
+        exported = selected_pods(noted_cluster_pods(sent.get("cluster_sha256") or ""), [selector]).get(selector, ())
+        if has_pod or any(pod.node in settings.node_names(module) for pod in exported):
+            harm = NodeHarm(DROPPED, name, f"the edit takes it from {selector}, which runs and would get its rule")
+            result[HARMS] = [*result.get(HARMS, ()), list(harm)]
+
+
+def own_exported_pods(settings: HostSettings) -> list[list[Any]]:
+    """Return the fields of a ``SelectedPod`` for each pod of a host, if it has a module whose entries can name pods."""
+    module = next((module for module in POD_MODULES if module in settings.clusters), "")
+    if not module:
+        return []
+    pods, nodes = noted_cluster_pods(settings.checksums[module]), settings.node_names(module)
+    return [[name, "", sorted(pod.addresses.values()), pods.uids.get(name, "")]
+            for name, fields in sorted(pods.pods.items()) if (pod := PodLocation(*fields)).node in nodes]
+
+
 def add_export_facts(found: FoundCauses, settings: HostSettings, sent: _Sent, outlook: Mapping[str, Any],
                      is_followed: bool) -> None:
     """Complete what a node has found. ``sent``: the arguments of each module. A followed node ignores the export."""
+    found["is_removal"] = settings.is_removal
     if old_pods := outlook.get("before", {}).get(FLOATING_IPS, {}).values():
-        exported = noted_cluster_pods(sent.get("floating_ip", {}).get("cluster_sha256") or "").names_by_address()
-        found["exported_pods"] = [address for address in old_pods if address in exported]
+        pods = noted_cluster_pods(sent.get("floating_ip", {}).get("cluster_sha256") or "")
+        found["exported_pods"] = sorted(pods.names_by_address().keys() & old_pods)
     if is_followed or "service_losses" not in found:
         return
     missing, options = found["service_losses"]["missing"], sent[KUBE_PROXY]

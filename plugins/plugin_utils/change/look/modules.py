@@ -44,7 +44,7 @@ from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult
 from .host_settings import STOP_HEALING, HostSettings
 from .host_steps import GUARD, HostSteps, plain, with_cached_cluster
-from .loss_facts import add_export_facts, note_unchanged_services
+from .loss_facts import add_dropped_entries, add_export_facts, note_unchanged_services, own_exported_pods
 from .offers import note_offer
 
 _Results = Mapping[str, Mapping[str, Any]]
@@ -91,7 +91,8 @@ class NodeModules:
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request,
             effects=None if is_check or has_saves else self._effects_request(settings.modules),
-            noted_runs=request, selection=self._selection_request(asks_for_proxy, has_saves))
+            noted_runs=request, selection=self._selection_request(asks_for_proxy, has_saves),
+            exported_pods=None if is_check or has_saves else own_exported_pods(settings))
         self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
@@ -136,6 +137,7 @@ class NodeModules:
         note_addresses(self.host, result, is_check=is_check)
         if module == KUBE_PROXY:
             note_unchanged_services(self.settings, result)
+        add_dropped_entries(module, self.settings, sent, result)
         result = self.with_contradictions(module, result)
         if self.settings.window.separates_endpoints and not result.get("failed"):
             result = with_options(module, options.values, result)

@@ -10,15 +10,15 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import Any
 
-from ....module_utils.agent.commit_confirm import guard, history, later_changes
+from ....module_utils.agent.commit_confirm import guard, history, runs
 from ....module_utils.messages import first_names
 from ...common.report.results import error_of
 from ...common.report.values import changed_fields, first_of
 from .pins import detected_values
 
 #: What a run that is not confirmed has done, by its outcome in the history of a node.
-_DEEDS = {history.ARMED: "has written, and its guard is still armed",
-          guard.ROLLED_BACK: "has written, and was rolled back"}
+_DEEDS = {runs.ARMED: "has written, and its guard is still armed",
+          runs.ROLLED_BACK: "has written, and was rolled back"}
 
 
 def stale_cause(has_same_input: bool | None, planned_detected: Mapping[str, Any], result: Mapping[str, Any]) -> str:
@@ -64,9 +64,9 @@ def _writes(status: Mapping[str, Any], since: float) -> Iterator[str]:
     for run in status["runs"]:
         if run["since"] >= since:
             yield f"run {run['run_id']} {_DEEDS.get(run['outcome'], 'has written')}"
-        elif run["outcome"] == guard.ROLLED_BACK and last.get("run_id") == run["run_id"] and (
+        elif run["outcome"] == runs.ROLLED_BACK and last.get("run_id") == run["run_id"] and (
                 str(last.get("at")) >= guard.format_time(since)):
             yield f"run {run['run_id']} was rolled back"
     for change in status["since_last_run"]["changes"]:
         if change["at"] >= since:
-            yield f"a run without a guard has written {later_changes.describe(change)}"
+            yield f"a run without a guard has written {history.describe_later(change)}"

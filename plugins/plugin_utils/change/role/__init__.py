@@ -18,5 +18,6 @@ tasks               code                              what happens
 ``rollout.yml``     rollout.py, write/batches.py      includes ``batch.yml`` once for each batch
 ``batch.yml``       write/guarded.py, write/undo.py   writes a batch, and rolls it back after a failure
 ``write_alone.yml`` rollout.py                        replaces batches and guard if hosts can overtake others
+``undo.yml``        undoing.py, write/last_command.py selects a run that has ended, and undoes it
 =================== ================================= ==================================================
 """

@@ -53,6 +53,7 @@ from ..write.result import begin_result
 from ..write.runs import enter_run, log_directory
 from ..write.undo import roll_back_run
 from .entry import HostEntry
+from .left_out import has_left_out, note_left_out
 from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
 from .play_hosts import with_other_hosts
@@ -206,6 +207,10 @@ class HostLook:
             record.settings = settings._replace(
                 reach=entry.reach(), expectations=with_other_hosts(self._action, entry.variables, settings))
         self._enter_own_guards(settings)
+        if not self._request.is_first_play:
+            note_left_out(modules)
+        if has_left_out():
+            marker_of(record.review).touch()
         self._add_to_review(modules)
         self._enter_look()
         if Display().verbosity > 2:

@@ -14,7 +14,7 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ....module_utils.agent.commit_confirm.writes import RULES
+from ....module_utils.agent.commit_confirm.runs import RULES
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ...common.node.agent import agent_arguments
 from ...common.node.running_guards import note_guard
@@ -168,4 +168,7 @@ def _enter_confirmation(host: str, result: Mapping[str, Any] | None) -> None:
     if result is None or result.get("failed"):
         enter(records.ConfirmFailed(is_answer_lost=result is None), host)
     else:
-        enter_of_batch(records.Confirmed(result.get("wrote", [RULES]), result.get("rules_before")), host)
+        if "undoable" in result:
+            enter(records.RunsRead(result["undoable"]), host)
+        enter_of_batch(records.Confirmed(result.get("wrote", [RULES]), result.get("rules_before"),
+                                         bool(result.get("edited"))), host)

@@ -8,14 +8,13 @@ from __future__ import annotations
 import time
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
-from itertools import chain
 from statistics import median_low
 from typing import Any, NamedTuple
 
-from ....module_utils.agent.commit_confirm.guard import CONFIRMATION, ROLLED_BACK, format_time
-from ....module_utils.agent.commit_confirm.history import ARMED
-from ....module_utils.agent.commit_confirm.writes import OBJECTS, SYSCTLS, has_undo
+from ....module_utils.agent.commit_confirm.guard import format_time
+from ....module_utils.agent.commit_confirm.runs import ARMED, CONFIRMED, OBJECTS, ROLLED_BACK, SYSCTLS, has_undo
 from ...common.report.host_ranges import compact_hosts
+from .commands import rollback_command
 from .run_ids import time_in
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
@@ -24,35 +23,17 @@ LAST_PER_NODE = "last_per_node"
 
 _LISTED_RUNS = 5
 #: The way back that works for each change.
-RESTORE_VARIABLES = "restore the old variables, for example with git revert. Then review and write them"
+_RESTORE_VARIABLES = "restore the old variables, for example with git revert. Then review and write them"
 
 Run = Mapping[str, Any]
 
 
 class SelectionError(Exception):
-    """No node may be rolled back. ``run_id``: a run that the user can name to go on."""
+    """No node may be rolled back. ``lines``: the message, and the commands with which the user can go on."""
 
-    def __init__(self, message: str, run_id: str = "") -> None:
+    def __init__(self, message: str, advice: Sequence[str] = ()) -> None:
         super().__init__(message)
-        self.run_id = run_id
-
-
-class LaterChangesError(SelectionError):
-    """The rollback would undo more than its runs. ``hosts_by_run``: the runs that the user can name to go on."""
-
-    def __init__(self, message: str, hosts_by_run: Mapping[str, Sequence[str]]) -> None:
-        super().__init__(message)
-        self.hosts_by_run = hosts_by_run
-
-
-class BlockedUndoError(SelectionError):
-    """Some nodes cannot undo a run."""
-
-    def __init__(self, message: str, guarded: Mapping[str, Sequence[str]], replaced: Sequence[str],
-                 able: Sequence[str]) -> None:
-        """``guarded``: the hosts by the run whose guard is in the way. ``replaced``: those without the old state."""
-        super().__init__(message)
-        self.guarded, self.replaced, self.able = guarded, replaced, able
+        self.lines = [f"{message} No node was changed.", *advice]
 
 
 class Choice(NamedTuple):
@@ -69,7 +50,7 @@ class FleetRuns:
 
     def __init__(self, gathered: Mapping[str, Mapping[str, Any]]) -> None:
         self._runs: dict[str, list[Run]] = {host: list(result["runs"]) for host, result in gathered.items()}
-        self._later_changes = {host: result["since_last_run"]["changes"] for host, result in gathered.items()}
+        self._undoable = {host: result["undoable"] for host, result in gathered.items()}
         now, times = time.time(), defaultdict(list)
         for host, runs in self._runs.items():
             for run in runs:
@@ -92,10 +73,10 @@ class FleetRuns:
         newest = self.newest_known()
         self.check_all_read(unread, newest)
         if not newest and any(self._runs.values()):
-            raise SelectionError("The nodes do not know the name of their last run.", LAST_PER_NODE)
+            raise self.error("The nodes do not know the name of their last run.", LAST_PER_NODE)
         if not newest:
             raise SelectionError("There is no previous state to roll back to: no run with a guard has changed a node. "
-                                 f"To take another change back, {RESTORE_VARIABLES}.")
+                                 f"To take another change back, {_RESTORE_VARIABLES}.")
         return newest
 
     def check_all_read(self, unread: Collection[str], selected: str) -> None:
@@ -103,17 +84,24 @@ class FleetRuns:
         if unread:
             selected = selected or self.newest_known()
             known = f" The newest run on the other nodes is {self.describe(selected)}." if selected else ""
-            raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
-                                 selected)
+            raise self.error(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
+                             selected)
 
-    def describe_newest(self) -> str:
-        """Return a sentence about the newest run, to follow another one; an empty text if there is no run."""
+    def error(self, message: str, run_id: str) -> SelectionError:
+        """Return an error with the command for a run that the user can name to go on, if there is one."""
+        target = "the last change of each node" if run_id == LAST_PER_NODE else "that run"
+        advice = [*self._later_change_lines(run_id), f"To undo {target}:", f"  {rollback_command(run_id)}"]
+        return SelectionError(message, advice if run_id else ())
+
+    def unknown(self, reason: str) -> SelectionError:
+        """Return the error for a last command whose run is unknown."""
         newest = self.newest_known()
-        return f" The newest run on these nodes is {self.describe(newest)}." if newest else ""
+        return self.error(f"{reason} The newest run on these nodes is {self.describe(newest)}." if newest else reason,
+                          newest)
 
     def newest_of(self, run_ids: Sequence[str]) -> str:
         """Return the last of these runs that a node can undo, or else the last that one knows; empty if none is."""
-        undoable = {run_id for host in self._runs for run_id in self.undoable(host)}
+        undoable = {run_id for run_ids_of_host in self._undoable.values() for run_id in run_ids_of_host}
         candidates = [run_id for known in (self._times, undoable) for run_id in run_ids if run_id in known]
         return candidates[-1] if candidates else ""
 
@@ -148,50 +136,60 @@ class FleetRuns:
             recent = sorted(self._times, key=self._times.__getitem__, reverse=True)[:_LISTED_RUNS]
             raise SelectionError(f"nodenet_rollback_run: no node that was read has the run {selected!r}. Use one of "
                                  f"{', '.join([NEWEST, LAST_PER_NODE, *recent])}. To take an older change back, "
-                                 f"{RESTORE_VARIABLES}.")
-        choices, blocked = {}, {}
-        for host, runs in self._runs.items():
-            run = self._current(host) if selected == LAST_PER_NODE else next(
-                (run for run in reversed(runs) if run["run_id"] == selected), None)
-            if choice := self._choice(host, run):
-                choices[host] = choice
-            elif run:
-                blocked[host] = run
-        if blocked:
-            raise self._blocked_error(selected, blocked, [host for host, choice in choices.items() if choice.undo])
-        return choices
+                                 f"{_RESTORE_VARIABLES}.")
+        runs = {host: self._selected(host, selected) for host in self._runs}
+        with_edits = {run["run_id"] for run in runs.values() if run and run["edited"]}
+        choices = {host: self._choice(host, run, with_edits) for host, run in runs.items()}
+        if None in choices.values():
+            raise self._blocked_error(selected, runs, choices)
+        return {host: choice for host, choice in choices.items() if choice}
 
-    def _choice(self, host: str, run: Run | None) -> Choice | None:
-        """Return what undoes a run on a host; None if the host cannot do that."""
+    def _selected(self, host: str, selected: str) -> Run | None:
+        """Return the run of a host. Its last change can be undone already, so a repeated rollback goes no further."""
+        return next((run for run in reversed(self._runs[host]) if run["run_id"] == selected
+                     or (selected == LAST_PER_NODE and (run["has_snapshot"] or run["was_confirmed"]))), None)
+
+    def _choice(self, host: str, run: Run | None, with_edits: Collection[str]) -> Choice | None:
+        """Return what undoes a run on a host; None if the host cannot do that. ``with_edits``: runs on any host."""
         if run is None:
             return Choice(False, "", self._describe_kept(self._runs[host]))
         if run["outcome"] == ROLLED_BACK:
             return Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
         if _kept_writes(run):
             return Choice(False, "", self._describe_kept_writes(run))
-        if run["has_snapshot"] and self._armed(host) in ("", run["run_id"]):
-            return Choice(True, run["run_id"], self._describe_undone(host, run))
+        if run["outcome"] == CONFIRMED and run["run_id"] in with_edits and not run["edited"]:
+            return Choice(False, "", f"{self.describe(run['run_id'])} has only followed the cluster here")
+        if run["has_snapshot"] and not run["later_edit"] and self._armed(host) in ("", run["run_id"]):
+            return Choice(True, run["run_id"], self._describe_undone(run))
         return None
 
-    def _blocked_error(self, selected: str, blocked: Mapping[str, Run], able: Sequence[str]) -> BlockedUndoError:
-        guarded, replaced = defaultdict(list), defaultdict(list)
-        for host, run in blocked.items():
-            if run["has_snapshot"]:
-                guarded[self._armed(host)].append(host)
-            else:
-                changes = [later["run_id"] for later in self._runs[host][self._runs[host].index(run) + 1:]
-                           if later["has_snapshot"] and later["outcome"] != ARMED]
-                replaced[f", and {self.describe(changes[0])} has followed" if changes else ""].append(host)
-        reasons = [*(f"On {compact_hosts(hosts)}, the guard of run {run_id} is armed."
-                     for run_id, hosts in guarded.items()),
-                   *(f"On {compact_hosts(hosts)}, the state before it is gone: a node stores only that of its last "
-                     f"change{later}." for later, hosts in replaced.items())]
-        return BlockedUndoError(f"{'Not all nodes' if able else 'No node'} can undo {self.describe(selected)}. "
-                                f"{' '.join(reasons)}", guarded, [*chain(*replaced.values())], able)
+    def _blocked_error(self, selected: str, runs: Mapping[str, Run | None],
+                       choices: Mapping[str, Choice | None]) -> SelectionError:
+        hosts_by_obstacle = defaultdict(list)
+        for host, run in runs.items():
+            if run and choices[host] is None:
+                hosts_by_obstacle[self._obstacle(host, run)].append(host)
+        able = [host for host, choice in choices.items() if choice and choice.undo]
+        reasons, advice = [], []
+        for (reason, run_id), hosts in hosts_by_obstacle.items():
+            reasons.append(f"On {compact_hosts(hosts)}, {reason}.")
+            advice += ([f"Roll back run {run_id} first, then repeat this command:",
+                        f"  {rollback_command(run_id, hosts if run_id in map(self._armed, hosts) else ())}"]
+                       if run_id else [f"To take the change back, {_RESTORE_VARIABLES}."])
+        if able:
+            advice += [f"To undo it only on {compact_hosts(able)}:", f"  {rollback_command(selected, able)}"]
+        return SelectionError(f"{'Not all nodes' if able else 'No node'} can undo {self.describe(selected)}. "
+                              f"{' '.join(reasons)}", advice)
 
-    def undoable(self, host: str) -> list[str]:
-        """Return the runs that a host can undo, at the latest after its armed guard."""
-        return [run["run_id"] for run in self._runs[host] if run["has_snapshot"] and run["outcome"] != ROLLED_BACK]
+    def _obstacle(self, host: str, run: Run) -> tuple[str, str]:
+        """Return why a host cannot undo a run, and the run whose rollback helps."""
+        if not run["has_snapshot"]:
+            later = [other["run_id"] for other in self._runs[host][self._runs[host].index(run) + 1:]
+                     if other["outcome"] != ARMED and (other["has_snapshot"] or other["was_confirmed"])]
+            return f"the state before it is gone{f', and {self.describe(later[0])} has followed' if later else ''}", ""
+        if armed := self._armed(host):
+            return f"the guard of run {armed} is armed", armed
+        return f"{self.describe(run['later_edit'])} has edited the same modules since", run["later_edit"]
 
     def _armed(self, host: str) -> str:
         return next((run["run_id"] for run in self._runs[host] if run["outcome"] == ARMED), "")
@@ -200,11 +198,11 @@ class FleetRuns:
         """Return whether a node knows a run."""
         return run_id in self._times
 
-    def last_change(self) -> str:
-        """Return the id of the newest run that some node can still undo; empty if there is none."""
-        undoable = [run["run_id"] for run in map(self._current, self._runs)
-                    if run and run["run_id"] and run["outcome"] != ROLLED_BACK]
-        return max(undoable, key=self._times.__getitem__, default="")
+    def earlier_undo(self) -> list[str]:
+        """Return the lines about the newest run that some node can still undo."""
+        undoable = [run_id for run_ids in self._undoable.values() for run_id in run_ids[-1:] if run_id]
+        earlier = max(undoable, key=self._times.__getitem__, default="")
+        return [f"To undo the earlier {self.describe(earlier)}:", f"  {rollback_command(earlier)}"] if earlier else []
 
     def passed_over(self, choices: Mapping[str, Choice]) -> list[str]:
         """Return a line about the newest run without an undo that has followed a run which these choices undo."""
@@ -223,51 +221,35 @@ class FleetRuns:
         return {host: Choice(False, "", self._describe_kept(runs)) for host, runs in self._runs.items()}
 
     def check_later_changes(self, selected: str) -> None:
-        """Raise ``LaterChangesError`` if a run that the user has not named cannot be undone alone."""
+        """Raise ``SelectionError`` if a run that the user has not named cannot be undone alone."""
         undone = {host: choice.run_id for host, choice in self.choose(selected).items() if choice.undo}
         # A run without a name cannot be named. ``newest`` has refused it, and has told its later changes.
-        if not any(run_id and self._later(host, self._current(host), in_rollback=True)
-                   for host, run_id in undone.items()):
+        if not any(run_id and _later(self._selected(host, selected), True) for host, run_id in undone.items()):
             return
         hosts_by_run = defaultdict(list)
         for host, run_id in undone.items():
             hosts_by_run[run_id or LAST_PER_NODE].append(host)
         subject = "the last run of each node" if selected == LAST_PER_NODE else self.describe(selected)
-        raise LaterChangesError(f"The nodes cannot undo only {subject}.", hosts_by_run)
+        raise SelectionError(f"The nodes cannot undo only {subject}.", [
+            *self._later_change_lines(selected), "To undo them all:",
+            *(f"  {rollback_command(run_id, hosts if selected == LAST_PER_NODE else ())}"
+              for run_id, hosts in hosts_by_run.items())])
 
-    def describe_later_changes(self, selected: str) -> list[str]:
+    def _later_change_lines(self, selected: str) -> list[str]:
         """Return lines that name the later changes which the rollback of a run, or ``LAST_PER_NODE``, also undoes."""
-        hosts_by_module, last_times = defaultdict(list), defaultdict(list)
+        times: dict[str, dict[str, float]] = defaultdict(dict)
         for host in self._runs:
-            run = self._current(host)
-            if run is not None and selected in (LAST_PER_NODE, run["run_id"]):
-                for change in self._later(host, run, in_rollback=True):
-                    hosts_by_module[change["module"]].append(host)
-                    last_times[change["module"]].append(change["at"])
-        if not hosts_by_module:
-            return []
-        return ["A role or a task without a guard has made later changes, which the rollback would undo, too:",
-                *(f"  {module} on {compact_hosts(hosts)}, last at {format_time(max(last_times[module]))}"
-                  for module, hosts in hosts_by_module.items())]
+            for change in _later(self._selected(host, selected), True):
+                times[change["module"]][host] = change["at"]
+        lines = [f"  {module} on {compact_hosts(list(by_host))}, last at {format_time(max(by_host.values()))}"
+                 for module, by_host in times.items()]
+        return lines and ["A role or a task without a guard has made later changes, which the rollback would undo, "
+                          "too:", *lines]
 
-    def _current(self, host: str) -> Run | None:
-        """Return the run whose snapshot a rollback of the host restores."""
-        return next((run for run in reversed(self._runs[host]) if run["has_snapshot"]), None)
-
-    def _later(self, host: str, run: Run | None, in_rollback: bool) -> list[Mapping[str, Any]]:
-        """Return the changes after a host's current run that its rollback undoes, or those that it keeps."""
-        # While a guard is armed, only its own run can write.
-        if run is None or run["outcome"] != CONFIRMATION:
-            return []
-        return [change for change in self._later_changes[host] if change["in_rollback"] == in_rollback]
-
-    def _describe_undone(self, host: str, run: Run) -> str:
-        text = self.describe(run["run_id"])
-        if undone := self._later(host, run, in_rollback=True):
-            text += f", and the later changes of {', '.join(change['module'] for change in undone)}"
-        if kept := self._later(host, run, in_rollback=False):
-            text += f", but not the later changes of {', '.join(change['module'] for change in kept)}"
-        return text
+    def _describe_undone(self, run: Run) -> str:
+        parts = [f"{words} the later changes of {', '.join(change['module'] for change in changes)}"
+                 for words, changes in (("and", _later(run, True)), ("but not", _later(run, False))) if changes]
+        return ", ".join([self.describe(run["run_id"]), *parts])
 
     def _describe_kept(self, runs: list[Run]) -> str:
         kept = next((run for run in reversed(runs) if run["outcome"] != ROLLED_BACK and not _kept_writes(run)), None)
@@ -276,7 +258,12 @@ class FleetRuns:
         return f"{'is guarded by' if kept['outcome'] == ARMED else 'keeps'} {self.describe(kept['run_id'])}"
 
 
+def _later(run: Run | None, in_rollback: bool) -> list[Mapping[str, Any]]:
+    """Return the changes without a guard that the undo of a run takes along, or those that it keeps."""
+    return [change for change in (run["later_changes"] if run else ()) if change["in_rollback"] == in_rollback]
+
+
 def _kept_writes(run: Run) -> list[str]:
     """Return what a confirmed run has written, if none of that can be undone. Otherwise return nothing."""
     wrote = run.get("wrote") or []
-    return list(wrote) if run["outcome"] == CONFIRMATION and not (run["has_snapshot"] or has_undo(wrote)) else []
+    return list(wrote) if run["outcome"] == CONFIRMED and not has_undo(wrote) else []

@@ -56,16 +56,18 @@ def _roll_back(modules: NodeModules, arguments: Mapping[str, Any], cause: str) -
     """Run ``commit_guard`` unless there are no arguments. Return the part of its result that the task shows."""
     write = roll_back_run(modules, arguments, cause) if arguments else NodeWrite(modules)
     result = write.results.get(GUARD, write.failure)
-    enter(UndoEnded(error_of(result), bool(result.get("is_confirmed")), modules.host in TIMED_OUT,
+    # Dead endpoints are no reason to count the rules of the run as present.
+    error = "" if "restored" in result else error_of(result)
+    enter(UndoEnded(error, bool(result.get("is_confirmed")), modules.host in TIMED_OUT,
                     result.get("not_restored") or (), bool(result.get("rules_left")), result.get("reason") or ""),
           modules.host)
     return {"changed": bool(result.get("changed")), "diff": result.get("diff", []),
             "warnings": [f"{modules.host}: {text}" for text in result.get(WARNINGS) or ()]}
 
 
-def roll_back_run(modules: NodeModules, arguments: Mapping[str, Any], cause: str) -> NodeWrite:
+def roll_back_run(modules: NodeModules, arguments: Mapping[str, Any], cause: str = "") -> NodeWrite:
     """Return the execution of ``commit_guard`` with ``state: rolled_back`` and these arguments. The node notes why."""
-    write = NodeWrite(modules, {"cause": masked(cause)})
+    write = NodeWrite(modules, {"cause": masked(cause)} if cause else None)
     write.run({GUARD: modules.guard_options({"state": "rolled_back", **arguments})})
     return write
 

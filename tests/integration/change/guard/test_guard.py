@@ -44,9 +44,8 @@ def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
         "guard": None, "written": False, "unfinished": [], "pending": [], "previous": True, "follow": None,
         "applied": ["calico_masq", "kube_nat_chains", "service_loop_block"], "last": agent.status()["last"]}
     assert set(agent.files()) == {"applied/calico_masq.json", "applied/kube_nat_chains.json",
-                                  "applied/service_loop_block.json", "guard/last.json", "previous/snapshot.json",
-                                  "previous/written.json", "guard/history.json", "guard/later.json",
-                                  "guard/writes.json", "guard/places.json"}
+                                  "applied/service_loop_block.json", "guard/runs.json", "guard/places.json",
+                                  "/".join(agent.records()[-1]["snapshot"])}
     predicted = agent.guard("rolled_back", check=True)
     assert everything(agent.node) == new
     back = agent.guard("rolled_back")
@@ -73,9 +72,8 @@ def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     assert everything(agent.node) == old
     agent.wait_until_disarmed()
     files = agent.files()
-    assert json.loads(files.pop("guard/last.json"))["outcome"] == "rolled_back"
-    assert json.loads(files.pop("guard/writes.json"))["runs"][-1]["modules"]
-    assert json.loads(files.pop("guard/history.json"))["runs"][-1]["outcome"] == "rolled_back"
+    [record] = json.loads(files.pop("guard/runs.json"))["runs"]
+    assert record["outcome"] == "rolled_back" and record["modules"]
     assert files == configurations
     assert not agent.guard("rolled_back", "run-1")["changed"]
     failed = agent.guard("confirmed", "run-1")
@@ -97,7 +95,7 @@ def test_a_node_rolls_back_after_the_deadline(agent: Agent) -> None:
         agent.node.iptables("-D", "FORWARD", "-p", "tcp", "--dport", "4", "-j", "DROP", family=family)
     assert everything(agent.node) == old
     files = agent.files()
-    del files["guard/last.json"], files["guard/history.json"], files["guard/writes.json"]
+    del files["guard/runs.json"]
     assert files == configurations
     failed = agent.guard("confirmed", "run-1")
     assert failed["failed"]
@@ -333,14 +331,6 @@ def test_with_a_damaged_snapshot_the_rollback_fails_and_the_guard_stays_armed(ag
         assert str(path) in result["msg"]
         assert agent.status()["guard"]
     path.write_text(whole)
-    written = agent.folder / "guard/written.json"
-    whole = written.read_text()
-    for content in ("{}", whole.replace("kube_nat_chains", "unknown_module"), whole[:-4]):
-        written.write_text(content)
-        result = agent.guard("rolled_back", "run-1")
-        assert result["failed"]
-        assert agent.status()["guard"]
-    written.write_text(whole)
     assert agent.guard("rolled_back", "run-1")["changed"]
 
 

@@ -97,8 +97,7 @@ def applied(agent: Agent) -> dict[str, bytes]:
 def assert_no_guard_files(agent: Agent) -> None:
     """The guard has left no file but its outcome."""
     assert {name for name in agent.files() if not name.startswith(("applied/", "previous/", "cache/"))} <= {
-        "guard/last.json", "guard/history.json", "guard/later.json", "guard/writes.json", "guard/places.json",
-        "guard/notes.json"}
+        "guard/runs.json", "guard/places.json"}
 
 
 @pytest.mark.slow
@@ -278,8 +277,11 @@ def test_a_confirmation_that_was_killed_before_any_step_is_finished(
         confirmation.confirm(agent.state, armed)
         confirmation.finish_confirmation(agent.state)
 
+    def files():
+        return {**agent.files(), "guard/runs.json": [{**record, "ended": 0} for record in agent.records()]}
+
     total = steps_until(999, confirm, monkeypatch)
-    whole = {name: content for name, content in agent.files().items() if name != "guard/last.json"}
+    whole = files()
     assert total > 6
     for limit in range(1, total):
         shutil.rmtree(agent.folder)
@@ -291,7 +293,7 @@ def test_a_confirmation_that_was_killed_before_any_step_is_finished(
             assert not agent.node.module(**NEW, **agent.options)["changed"]
         else:
             agent.ok(how)
-        assert {name: content for name, content in agent.files().items() if name != "guard/last.json"} == whole, limit
+        assert files() == whole, limit
         assert agent.status()["last"]["outcome"] == "confirmed"
         assert everything(agent.node) == new
 

@@ -34,8 +34,13 @@ def reboot(agent):
 
 
 def as_of_earlier_release(agent):
-    """Remove the record of later changes, and make all other files a minute older."""
-    (agent.folder / "guard/later.json").unlink()
+    """Replace the record by the files of a release that notes no later changes, and make all files a minute older."""
+    [record] = agent.records()
+    (agent.folder / "guard/runs.json").unlink()
+    agent.folder.joinpath(*record["snapshot"]).rename(agent.folder / "previous/snapshot.json")
+    agent.state.write_json({"modules": list(record["modules"])}, "previous", "written.json")
+    agent.state.write_json({"runs": [{key: record[key] for key in ("run_id", "since", "outcome")}]}, "guard",
+                           "history.json")
     for path in agent.folder.rglob("*"):
         os.utime(path, (time.time() - 60,) * 2)
 
@@ -57,7 +62,7 @@ def test_a_change_is_known_after_a_reboot_and_named_by_the_rollback(agent, remem
     warnings = str(agent.guard("rolled_back", "first", undo_confirmed=True)["warnings"])
     assert "also undoes later changes without a guard: kube_nat_chains at 2" in warnings
     assert "calico_masq" not in warnings
-    assert later(agent) == {}
+    assert later(agent) == {"calico_masq": False}
 
 
 @pytest.mark.slow
@@ -134,6 +139,8 @@ def test_new_markers_after_the_run_of_an_earlier_release_do_not_count(agent):
     stored = json.loads(path.read_text())
     path.write_text(json.dumps({**stored, "markers": {**stored["markers"], "rules": stored["markers"]["rules"][:1]}}))
     as_of_earlier_release(agent)
+    (agent.folder / "agent/nodenet.pyz").unlink()
+    agent.install()
     agent.ok("restore")
     assert json.loads(path.read_text()) == stored
     assert later(agent) == {}

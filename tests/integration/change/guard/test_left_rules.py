@@ -5,8 +5,10 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import history
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import runs
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, kube_nat_chains
 from support.drivers.calico import FLOATING, MASQ, everything
 from support.fakes.programs import running
@@ -74,7 +76,7 @@ def test_a_second_rollback_restores_the_left_rules(nft_agent, tmp_path, program,
     write(agent, "run-1", new, module, is_confirmed=False)
     with running(program, agent.node, tmp_path):
         first_rollback(agent)
-        files = agent.files()
+        files = {**agent.files(), "guard/runs.json": mock.ANY}
         again = undo(agent)
         assert (again["changed"], again["restored"]) == (False, [])
         assert f"{program} is running" in again["not_restored"][0]
@@ -90,7 +92,7 @@ def test_a_second_rollback_restores_the_left_rules(nft_agent, tmp_path, program,
     assert not run(agent, module, **old, guard=None, check=True)["changed"]
     assert outcomes(agent)["run-1"][0] == "rolled_back"
     assert not undo(agent)["changed"]
-    assert not [name for name in agent.files() if "left" in name]
+    assert not [name for name in agent.files() if name.startswith("previous/")]
 
 
 @pytest.mark.slow
@@ -137,7 +139,7 @@ def test_later_runs_of_other_modules_keep_the_run_undoable(nft_agent, tmp_path, 
     leave(agent, tmp_path, "run-1", NEW, is_confirmed)
     write(agent, "run-2", MASQ, calico_masq)
     for number in range(25):
-        history.add(agent.state, history.Run(f"failed-{number}", number, "rolled_back"))
+        runs.save(agent.state, [*runs.read(agent.state), runs.Run(f"failed-{number}", number, "rolled_back")])
     write(agent, "run-3", FLOATING, floating_ip, is_confirmed=False)
     assert "guarded by run run-3" in agent.guard("rolled_back", "run-1", undo_confirmed=True)["msg"]
     agent.guard("confirmed", "run-3")
@@ -189,7 +191,7 @@ def test_a_finished_rollback_stays_finished_beside_a_new_program(nft_agent, tmp_
 @pytest.mark.slow
 @pytest.mark.parametrize("content", ["", '{"version": 1, "runs": [{"run_id": "run-1"}]}'])
 def test_a_damaged_record_is_an_error_and_the_snapshot_stays(nft_agent, tmp_path, content):
-    agent, record = nft_agent, nft_agent.folder / "guard/left.json"
+    agent, record = nft_agent, nft_agent.folder / "guard/runs.json"
     run(agent, **OLD, guard=None)
     leave(agent, tmp_path, "run-1", NEW)
     whole = record.read_text()
@@ -203,12 +205,12 @@ def test_a_damaged_record_is_an_error_and_the_snapshot_stays(nft_agent, tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_confirmed", [True, False])
-def test_a_damaged_record_does_not_stop_the_rollback_of_another_run(nft_agent, tmp_path, is_confirmed):
+@pytest.mark.parametrize("content", ["", '{"runs": [{"run_id": "run-2", "since": 1, "modules": {"other": "rules"}}]}'])
+def test_a_damaged_record_does_not_stop_the_guard(nft_agent, content):
     agent = nft_agent
-    leave(agent, tmp_path, "run-1", NEW)
+    run(agent, **OLD, guard=None)
     before = everything(agent.node)
-    write(agent, "run-2", MASQ, calico_masq, is_confirmed)
-    (agent.folder / "guard/left.json").write_text("")
+    write(agent, "run-2", MASQ, calico_masq, False)
+    (agent.folder / "guard/runs.json").write_text(content)
     assert undo(agent, "run-2")["changed"]
     assert everything(agent.node) == before

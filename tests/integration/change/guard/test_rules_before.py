@@ -25,11 +25,11 @@ def test_rules_count_whoever_has_written_them(nft_agent, tmp_path, dataplane):
 
 
 @pytest.mark.slow
-def test_a_new_node_has_no_rules_and_a_lost_snapshot_is_unknown(nft_agent):
+def test_a_new_node_has_no_rules_and_those_before_an_unknown_run_are_unknown(nft_agent):
     agent = nft_agent
     agent.node.iptables("-N", "KUBE-FIREWALL")
     agent.node.iptables("-A", "KUBE-FIREWALL", "-d", "127.0.0.0/8", "-j", "RETURN")
     agent.armed()
     run(agent, **NEW)
     assert agent.guard("rolled_back", "run-1")["rules_before"] == []
-    assert agent.guard("rolled_back", "run-1")["rules_before"] is None
+    assert agent.guard("rolled_back", "run-2")["rules_before"] is None

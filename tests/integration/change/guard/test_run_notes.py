@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import run_notes
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import runs
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.noted_runs import note_run, read_noted_runs
 
 
@@ -34,12 +34,9 @@ def test_an_expired_guard_is_reported_once_and_its_change_is_remembered(nft_agen
     assert noted(agent) == [(*expired, False), ("run-2", ["edit of run-2"], "a probe fails", False)]
 
 
-def test_a_requested_rollback_is_not_reported_and_damaged_notes_stop_nothing(nft_agent):
+def test_a_requested_rollback_is_not_reported(nft_agent):
     agent = nft_agent
     for run_id in ("run-1", "run-2"):
         arm(agent, run_id)
         agent.guard("rolled_back", run_id)
-    assert len(noted(agent)) == 2 and not run_notes.untold(agent.state)
-    (agent.folder / "guard/notes.json").write_text("{")
-    arm(agent, "run-3")
-    assert agent.guard("confirmed", "run-3")["changed"] and not run_notes.untold(agent.state)
+    assert len(noted(agent)) == 2 and not runs.untold(agent.state)

@@ -12,8 +12,10 @@ from support.fakes.programs import running
 from support.samples.builders import endpoint_slice
 from support.samples.guarded import NEW, OLD, OTHER_MASQ, run
 
-#: These objects give the same rules as ``OLD``.
-NEWER = {**OLD, "endpoint_slices": [*OLD["endpoint_slices"], endpoint_slice("10.244.1.7", name="x", service_name="x")]}
+#: No Service has this object, so it changes no rule.
+UNUSED = endpoint_slice("10.244.1.7", name="x", service_name="x")
+UNUSED["metadata"]["resourceVersion"] = "7"
+NEWER = {**OLD, "endpoint_slices": [*OLD["endpoint_slices"], UNUSED], "masquerade_all": True}
 
 
 def confirmed(agent, run_id, *module, **options):
@@ -26,9 +28,9 @@ def confirmed(agent, run_id, *module, **options):
 @pytest.mark.parametrize("is_guarded", [True, False])
 def test_newer_objects_do_not_displace_the_last_change(nft_agent, is_guarded):
     agent = nft_agent
-    run(agent, **NEW, guard=None)
+    run(agent, **OLD, masquerade_all=False, guard=None)
     before = everything(agent.node)
-    assert confirmed(agent, "window", **OLD) == ["rules"]
+    assert confirmed(agent, "window", **OLD, masquerade_all=True) == ["rules"]
     if is_guarded:
         assert confirmed(agent, "night", **NEWER) == ["objects"]
         assert not agent.guard("rolled_back", "night", undo_confirmed=True)["changed"]
@@ -83,15 +85,3 @@ def test_a_reboot_under_a_guard_does_not_bring_back_the_old_rules_of_kube_proxy(
     agent.node.exec("nft", "flush", "ruleset")
     agent.ok("restore")
     assert "KUBE-SERVICES" not in everything(agent.node)["ipv4"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("content", ["", '{"runs": [{"run_id": 1}]}'])
-def test_without_its_record_a_run_may_have_written_all_its_rules(nft_agent, content):
-    agent = nft_agent
-    run(agent, **OLD, guard=None)
-    before = everything(agent.node)
-    confirmed(agent, "run-1", **NEW)
-    (agent.folder / "guard/writes.json").write_text(content)
-    assert agent.guard("rolled_back", "run-1", undo_confirmed=True)["changed"]
-    assert everything(agent.node) == before

@@ -66,7 +66,7 @@ def test_after_the_controller_is_killed(site):
     wait_for_guard(site, rules)
     assert working(site.hosts, {("pod2", CLUSTER_IP[4].format(11), 5432)})
     # Its connections have worked, so it has waited for the timer.
-    assert site.fleet.read("state/node2/guard/last.json")["reason"].startswith("not confirmed until")
+    assert site.fleet.read("state/node2/guard/runs.json")["runs"][-1]["reason"].startswith("not confirmed until")
 
 
 @pytest.mark.ci

@@ -31,7 +31,7 @@ EXPECT = [{"from": "pods", "to": "shop/web", "frontend": "cluster_ip", "family":
           {"from": "pods", "to": "shop/db"}, *({"from": source, "to": f"{FLOATING}:8080"}
                                                for source in ("outside", "pods"))]
 #: A file of a node's guard, and a text in it, which show that the run has come to a step.
-STEPS = {"look": ("", ""), "arm": ("armed.json", ""), "write": ("written.json", ""),
+STEPS = {"look": ("", ""), "arm": ("armed.json", ""), "write": ("../pending/kube_nat_chains.json", ""),
          "try": ("trials.json", '"is_complete":true')}
 
 

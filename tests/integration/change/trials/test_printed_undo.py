@@ -98,9 +98,7 @@ def test_a_write_says_what_its_undo_leaves(site, tmp_path, way):
              prerequisites_modules_file=str(tmp_path / "modules.conf"))
     site.run("remove", "--limit", "node2", node_expect=[]).ok()
     before = site.fleet.saves()
-    site.services["db"].endpoints = list(SPARE.values())
-    site.fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List", "items": site.objects()})
-    written = site.run(way, "--limit", "node1,node2").ok()
+    written = site.run(way, "--limit", "node1,node2", kube_nat_masquerade_bit=13).ok()
     assert "Before this run, node2 had no rules." in written.flat
     assert re.search(r"the undo does not take back: [^:]*files", written.flat)
     assert len(list(filter(None, written.stdout.partition("2 nodes: 2 changed")[2].splitlines()))) <= 4
@@ -113,7 +111,7 @@ def test_a_write_says_what_its_undo_leaves(site, tmp_path, way):
     assert result["complete"] and result["undone"] == write["run_ids"]
     assert site.fleet.read(f"reports/runs/result-{write['run_ids'][0]}.json")["hosts"] == write["hosts"]
     undone = run_printed(site, write["undo"][0]["command"]).ok()
-    assert "node2 had no rules before the run, so none remain" in undone.flat and "may be gone" not in undone.flat
+    assert "node2 had no rules before the run, so none remain" in undone.flat
     assert "KUBE-SVC" not in site.hosts["node2"].save("ipv4")
 
 

@@ -68,18 +68,18 @@ def test_a_node_knows_its_runs_and_undoes_only_the_named_one(nft_agent):
     second = window(agent, "second", NEW)
     window(agent, "no-change", NEW)
     window(agent, "canary", OLD, end=None)
-    assert runs(agent) == [("first", "confirmed", False), ("second", "confirmed", True), ("canary", "armed", True)]
+    assert runs(agent) == [("first", "confirmed", True), ("second", "confirmed", True), ("canary", "armed", True)]
     message = agent.guard("rolled_back", "second", undo_confirmed=True)["msg"]
     assert re.search(r"guarded by run canary .* until .* UTC. Unless that run is confirmed by then", message)
     agent.node.exec(*message.partition("run on the node: sudo ")[2].split())
 
-    assert "run second has changed the node since" in agent.guard("rolled_back", "first", undo_confirmed=True)["msg"]
+    assert "second has edited kube_nat_chains" in agent.guard("rolled_back", "first", undo_confirmed=True)["msg"]
     for run_id in ("canary", "no-change", "elsewhere"):
         assert not agent.guard("rolled_back", run_id, undo_confirmed=True)["changed"]
     assert agent.node.saves() == second
     assert agent.guard("rolled_back", "second", undo_confirmed=True)["changed"]
     assert agent.node.saves() == first
-    assert runs(agent)[1:] == [("second", "rolled_back", True), ("canary", "rolled_back", False)]
+    assert runs(agent)[1:] == [("second", "rolled_back", False), ("canary", "rolled_back", False)]
 
 
 @pytest.mark.play

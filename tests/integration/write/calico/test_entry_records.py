@@ -195,7 +195,7 @@ def test_a_snapshot_of_version_3_removes_the_record(nft_agent):
     nft_agent.armed()
     block(nft_agent, B, guard="run-1", remember=True)
     end_guard(nft_agent, "run-1", "confirmed")
-    path = nft_agent.folder / "previous/snapshot.json"
+    path = nft_agent.folder.joinpath(*nft_agent.records()[-1]["snapshot"])
     snapshot = json.loads(path.read_text())
     snapshot.pop("records", None)
     path.write_text(json.dumps({**snapshot, "version": 3}))

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import runs
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
@@ -181,10 +182,10 @@ def test_under_a_guard_configurations_are_pending(nft_node: Node, tmp_path: Path
     applied = (tmp_path / "applied/kube_nat_chains.json").read_bytes()
     arm(tmp_path)
     assert not nft_node.module(**CLUSTER, **options, guard="run-1")["changed"]
-    assert not (tmp_path / "guard/written.json").exists()
+    assert not runs.read(StateDir(str(tmp_path)))[-1].modules
     assert not (tmp_path / "pending").exists()
     nft_node.four_ways(**LARGER, **options, guard="run-1")
-    assert (tmp_path / "guard/written.json").exists()
+    assert runs.read(StateDir(str(tmp_path)))[-1].edited == ["kube_nat_chains"]
     assert (tmp_path / "applied/kube_nat_chains.json").read_bytes() == applied
     assert (tmp_path / "pending/kube_nat_chains.json").exists()
     nft_node.four_ways(state="absent", **options, guard="run-1")

@@ -76,7 +76,9 @@ def _can_undo(host: str, command: UndoCommand, saved: SavedResult, own: SavedRes
     if progress.undoable_runs is not None:
         return command.run_id in progress.undoable_runs
     is_removed = own.command == REMOVE and _is_settled(host, own)
-    return not (is_removed or progress.has_replaced_undo or _has_left(host, saved, own, result))
+    # Without its answer, the run that a node has confirmed may be an edit.
+    is_followed = any(turn.member.is_confirmed and not turn.member.confirmed for turn in progress.turns)
+    return not (is_removed or is_followed or _has_left(host, saved, own, result))
 
 
 def _is_settled(host: str, own: SavedResult) -> bool:

@@ -1,10 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Tries the expected connections once after the playbook rollback has restored all nodes.
-
-The old rules have the endpoints of their time, whose pods may be gone. Nothing here fails a task.
-"""
+"""Tries the expected connections once after the playbook rollback has restored all nodes. Nothing here fails a task."""
 
 from __future__ import annotations
 
@@ -32,9 +29,8 @@ from ..running_batch import LEAST_SECONDS
 from .batch import SenderKind, SenderTrials, take_senders
 from .steps import controller_for, login_ports, run_phase
 
-_ADVICE = ("The old rules have the endpoints of their time, whose pods may be gone. Restore the old variables, export "
-           "the cluster again, then review and write that. If a connection still fails, metal.nodenet.explain finds "
-           "the cause.")
+_ADVICE = ("Restore the old variables, export the cluster again, then review and write that. If a connection still "
+           "fails, metal.nodenet.explain finds the cause.")
 
 
 def try_on_node(host: str, read_modules: Callable[[], NodeModules]) -> None:
