@@ -178,6 +178,7 @@ class _Session:
         if options.check_mode:
             result = self._of_check(self._with_review(result))
         elif not self._context.may_write:
+            self._context.after_look()
             # The look of a pinned run has found no change. Its result is compared with the plan.
             result = self._with_review(result)
         if not self._context.may_write:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from ..cluster.kinds import MissingKindError
@@ -95,7 +95,10 @@ class PodLookup:
     def finish(self, result: RunResult) -> RunResult:
         """Write the record of a run that has left its rules, and tell the controller which pods the node has."""
         if not self._context.options.check_mode and self._node.is_live:
-            self._write(result)
+            if self._context.may_write:
+                self._write(result)
+            else:
+                self._context.after_look = partial(self._write, result)
         if self._is_agent:
             return result
         return result._replace(named_pods={

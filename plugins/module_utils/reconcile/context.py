@@ -74,6 +74,8 @@ class RunContext:
         self.with_traffic = True
         #: False lets a real run raise ``WriteNeeded`` instead of changing the node.
         self.may_write = True
+        #: Writes the runtime files of a run that may not write, once it is known to change no option either.
+        self.after_look: Callable[[], None] = lambda: None
         #: Whether the plan has repairs that affect no packet. To an audit they are no drift, so it only warns.
         self.with_repairs = True
         #: True in an audit, which need not have the input that the write had.

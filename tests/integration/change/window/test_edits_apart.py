@@ -23,6 +23,7 @@ from fuzz.budget import sample_size
 from support.fakes.kubelet import Kubelet
 from support.harness.fleet import Fleet
 from support.harness.node import node
+from support.harness.waiting import wait_until
 from support.samples.builders import endpoint, endpoint_slice, running_pod, service
 
 FIRST = int(os.environ.get("NODENET_EDIT_FIRST", "0"))
@@ -173,6 +174,15 @@ def test_an_edit_is_judged_and_undone_alone(stack, tmp_path, seed):
         assert "drift" not in site.run(new).ok().stdout
     site.undo(undo).ok()
     assert site.changes_for(old) == []
+
+
+def test_a_dropped_entry_is_refused_while_its_restarted_pod_has_no_rule(stack, tmp_path):
+    site, old = Site(stack, tmp_path, shows_names=False), {**SERVICES, "calico_nat_floating_ip_mappings": [MAIL]}
+    site.run(old).ok()
+    site.restart("smtp-0")
+    wait_until(lambda: MAIL["external"] not in site.fleet.saves()["node1"]["ipv4"], "the end of the rule")
+    refused = site.run({**old, "calico_nat_floating_ip_mappings": []})
+    assert refused_names(refused)[1] == {MAIL["external"]}
 
 
 def test_a_later_edit_of_the_same_module_is_undone_first(stack, tmp_path):
