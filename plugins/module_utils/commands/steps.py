@@ -75,10 +75,7 @@ def main() -> None:
         run.find_cut_bridges(steps)
     if not (module.check_mode or run.checked):
         _follow_pods(steps, run.results)
-    if module.params["exported_pods"]:
-        from ..agent.exported_pods import note_exported_pods
-
-        note_exported_pods(module.params["exported_pods"])
+    _note_pods(module.params["exported_pods"])
     run.warn(unmanaged)
     # Unless a plan is pinned, a real run needs no verdict about a node without changes.
     needs_outlook = request and (module.check_mode or run.checked or request["is_pinned"])
@@ -90,6 +87,13 @@ def main() -> None:
               other_guard=_other_guard(steps), effect_warnings=effect_warnings, machine=machine_identity(),
               noted_runs=read_noted_runs(module.params["noted_runs"]),
               built_in=run.built_in_trials(steps, request["built_in"]) if request and request.get("built_in") else "")
+
+
+def _note_pods(rows: Sequence[Sequence[Any]] | None) -> None:
+    if rows:
+        from ..agent.exported_pods import note_exported_pods
+
+        note_exported_pods(rows)
 
 
 def _update_stored(steps: Sequence[_Step]) -> list[str]:

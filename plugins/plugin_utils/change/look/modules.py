@@ -88,11 +88,11 @@ class NodeModules:
         steps = {step: self._for_look(step) for step in settings.steps if step != STOP_HEALING}
         has_saves = any(options.values.get("saves") for options in steps.values())
         request = self._notes_request(is_check, has_saves)
+        for_real_run: dict[str, Any] = {} if is_check or has_saves else {
+            "effects": self._effects_request(settings.modules), "exported_pods": own_exported_pods(settings)}
         results, fields = self.steps.execute(
-            steps, settings.clusters, is_check, None if has_saves else self._outlook_request,
-            effects=None if is_check or has_saves else self._effects_request(settings.modules),
-            noted_runs=request, selection=self._selection_request(asks_for_proxy, has_saves),
-            exported_pods=None if is_check or has_saves else own_exported_pods(settings))
+            steps, settings.clusters, is_check, None if has_saves else self._outlook_request, noted_runs=request,
+            selection=self._selection_request(asks_for_proxy, has_saves), **for_real_run)
         self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
