@@ -34,7 +34,7 @@ bugfixes:
     Roles - A pod on a node that lacks the address of its egress entry no longer keeps that node's Services from being
     written. The run fails afterwards.
   - >-
-    Roles - A deleted Service no longer stops a run if a Pod of another namespace has got the address of its endpoint.
+    Roles - A deleted Service no longer stops a run if another pod has got the address of its endpoint.
   - >-
     Roles (review) - The removal of a floating IP with ``outgoing`` is no longer shown as drift, too.
   - >-

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Remembers which pods of the node had the endpoints of its Services, so that an undo can tell which have ended.
+"""Remembers which pods of the node had the endpoints of its Services, so that later runs can tell which have ended.
 
 The objects do not show that: an export is as old as the last run. A runtime file has the pods of the moment at which
 the node got these objects, and a snapshot restores it with the rules.
@@ -53,6 +53,15 @@ def dead_endpoints(configuration: Configuration, noted: Mapping[str, Any]) -> li
     return [f"{service} leads to {address}, {'which another pod has now' if address in pods else 'whose pod has ended'}"
             for service in sorted(layout.services)
             for address in sorted(ended & {*layout.remaining_endpoints(service)})]
+
+
+def reused_addresses(cluster_sha256: str | None) -> set[str]:
+    """Return the addresses that other pods have than when the node got this cluster file."""
+    noted = read_endpoint_pods()
+    with suppress(NetfilterError):
+        if cluster_sha256 and noted.get("cluster_sha256") == cluster_sha256:
+            return {address for address, pod in _present_pods().items() if noted["pods"].get(address, pod) != pod}
+    return set()
 
 
 def _present_pods() -> dict[str, str]:

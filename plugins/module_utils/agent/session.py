@@ -380,7 +380,8 @@ class _Session:
             write_unstored(self._state_dir, Configuration(stored.module, None))
         if stored.module in POD_MODULES:
             record_pods(self._configuration, self._context)
-        if self._module.has_services and self._changes_rules and (self._options.remember or self._is_guarded):
+        is_changed = self._changes_rules or self._remembered
+        if self._module.has_services and is_changed and (self._options.remember or self._is_guarded):
             # A task that stores nothing loads no code for pods.
             from .endpoint_pods import note_endpoint_pods
 

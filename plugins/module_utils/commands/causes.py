@@ -43,7 +43,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import ANY, Ranges, RangesIndex, intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, entries_in, plans_on
-from .patches import DRIFT, OPTION, STATE, WITH_OBJECTS, ModuleHistory, Patch, in_order
+from .patches import DRIFT, OPTION, STATE, WITH_OBJECTS, ModuleHistory, Patch, cached_sha256, in_order
 from .service_losses import service_losses
 
 #: After so many seconds, no effect gets a cause.
@@ -171,7 +171,8 @@ class _Search:
         elif has_no_rules([change.before for change in self._whole.changes]):
             self.result["first_services"] = _count_services(new)
         node = self._whole.node
-        self.result["service_losses"] = service_losses(node, old, new, self.result.get("services", ()), self._losses)
+        self.result["service_losses"] = service_losses(node, old, new, self.result.get("services", ()), self._losses,
+                                                       cached_sha256(history.old_objects or {}))
         self.result["lacks_localnet"] = bool(self._losses) and _lacks_localnet(node.read(NETWORK))
 
     def _compare_services(self, old: Sequence[Any], new: Sequence[Any]) -> None:

@@ -37,6 +37,11 @@ class Patch(NamedTuple):
     option: str = ""
 
 
+def cached_sha256(objects: Mapping[str, Any]) -> str | None:
+    """Return the checksum of the cluster file of a last run, which is its name in the cache."""
+    return os.path.basename(objects["cluster"]).removesuffix(CACHE_SUFFIX) if objects.get("cluster") else None
+
+
 class ModuleHistory:
     """The input of a module now and in its last run."""
 
@@ -104,8 +109,7 @@ class ModuleHistory:
             return params
         path, own = objects["cluster"], {name: params[name] for name in ("cluster", "cluster_sha256")}
         if path != self.task.cluster:
-            own = {"cluster": [path] if path else None,
-                   "cluster_sha256": os.path.basename(path).removesuffix(CACHE_SUFFIX) if path else None}
+            own = {"cluster": [path] if path else None, "cluster_sha256": cached_sha256(objects)}
         return {**params, **objects, **own, **self._old_networks, "allow_empty": True}
 
 

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
+from ..agent.endpoint_pods import reused_addresses
 from ..cluster.lenient import value_at
 from ..expectations.layout import ClusterLayout, is_within
 from ..kube_proxy.versions import PROXY_NAME_LABEL
@@ -26,13 +27,15 @@ _Change = Mapping[str, Any]
 _Endpoint = tuple[str, int]
 
 
-def service_losses(node: NodeState, old: Sequence[Any] | None, new: Sequence[Any],
-                   edited: Collection[str], lost: Sequence[_Change]) -> ServiceLosses:
+def service_losses(node: NodeState, old: Sequence[Any] | None, new: Sequence[Any], edited: Collection[str],
+                   lost: Sequence[_Change], old_sha256: str | None) -> ServiceLosses:
     """Return the facts. ``lost``: items of the field ``changes``.
 
     ``old``: the objects of the last run, if they are known. ``edited``: the Services that differ from these.
+    ``old_sha256``: the checksum of their cluster file.
     """
-    return _Services(node, ClusterLayout(old or (), {}), ClusterLayout(new, {}), old is not None).facts(edited, lost)
+    services = _Services(node, ClusterLayout(old or (), {}), ClusterLayout(new, {}), old is not None)
+    return services.facts(edited, lost, old_sha256)
 
 
 class _Services:
@@ -42,7 +45,7 @@ class _Services:
         self._node, self._old, self._new, self._knows_old = node, old, new, knows_old
         self._addresses = {route.address for route in node.local_routes()}
 
-    def facts(self, edited: Collection[str], lost: Sequence[_Change]) -> ServiceLosses:
+    def facts(self, edited: Collection[str], lost: Sequence[_Change], old_sha256: str | None) -> ServiceLosses:
         """Return the result."""
         # A node that has lost its rules can still have the pods.
         endpoints = {name: self._old_endpoints(name) for name in self._old.services if name not in self._new.services}
@@ -53,7 +56,7 @@ class _Services:
                 endpoints.setdefault(name, set()).update(_endpoints_of(change))
             elif name not in edited and self._is_unexplained(name, change):
                 unexplained.append(row_key(change))
-        absent = self._absent_pods({address for own in endpoints.values() for address, _port in own})
+        absent = self._absent_pods({address for own in endpoints.values() for address, _port in own}, old_sha256)
         return {"missing": {name: self._missing(own, absent) for name, own in sorted(endpoints.items())},
                 "unexplained": unexplained, "node_count": len(self._new.nodes),
                 "own_nodes": sorted({node for address, node in self._new.node_by_address.items()
@@ -89,14 +92,14 @@ class _Services:
                 "absent": sorted(address for address in addresses - listening
                                  if address in self._addresses or address in absent)}
 
-    def _absent_pods(self, addresses: Collection[str]) -> set[str]:
+    def _absent_pods(self, addresses: Collection[str], old_sha256: str | None) -> set[str]:
         if not addresses:
             return set()
         network = self._node.read(NETWORK)
         uplinks = {name for routes in network.routes.values() for route in routes if route.network.endswith("/0")
                    for name in route.interfaces}
         has_pods = any(link.kind in PAIRS and name not in uplinks for name, link in network.links.items())
-        return set(absent_pods(self._node, sorted(addresses), needs_all=has_pods))
+        return {*absent_pods(self._node, sorted(addresses), needs_all=has_pods), *reused_addresses(old_sha256)}
 
     def _node_of(self, address: str) -> str | None:
         for layout in (self._old, self._new):

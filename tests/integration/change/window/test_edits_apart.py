@@ -98,7 +98,9 @@ class Site:
         for name in chance.sample(["web-1", "web-2", "smtp-0", "billing"], chance.randint(1, 4)):
             self.restart(name, with_stranger=chance.random() < 0.4)
         if chance.random() < 0.5 and self.services.pop("cart", None):
-            self.end("cart-1")
+            place = self.end("cart-1")
+            if chance.random() < 0.5:
+                self.start(f"stranger-{next(self._numbers)}", *place)
         elif "cart" not in self.services and chance.random() < 0.5:
             self.start("cart-1", chance.choice(list(self.hosts)))
             self.services["cart"] = ["cart-1"]
@@ -183,6 +185,18 @@ def test_a_dropped_entry_is_refused_while_its_restarted_pod_has_no_rule(stack, t
     wait_until(lambda: MAIL["external"] not in site.fleet.saves()["node1"]["ipv4"], "the end of the rule")
     refused = site.run({**old, "calico_nat_floating_ip_mappings": []})
     assert refused_names(refused)[1] == {MAIL["external"]}
+
+
+@pytest.mark.parametrize("shows_names", [True, False])
+def test_a_missing_service_is_deleted_once_another_pod_has_its_endpoint(stack, tmp_path, shows_names):
+    site = Site(stack, tmp_path, shows_names)
+    site.services["mail"] = ["smtp-0"]
+    site.run(SERVICES).ok()
+    del site.services["mail"]
+    assert refused_names(site.run(SERVICES, "--check"))[1] == {"default/mail"}
+    site.start("stranger", *site.end("smtp-0"))
+    site.run(SERVICES).ok()
+    assert "default/mail" not in str(site.fleet.saves())
 
 
 def test_a_later_edit_of_the_same_module_is_undone_first(stack, tmp_path):
