@@ -67,9 +67,11 @@ class ActionModule(Step):
             "probe": self._probe, "checked": self._checked, "try": self._try,
             "confirm": lambda: confirm_write(self._modules), "undo": lambda failure: undo_write(self._modules, failure),
             "take_back": lambda: take_back(self._modules),
-            "read_runs": lambda: self._undo.read_runs(), "select_run": lambda: self._undo.select(),
-            "undo_run": lambda: self._undo.write(), "try_undone": lambda: self._undo.try_connections(),
-            "end_undo": lambda: self._undo.end(),
+            "read_runs": lambda: Undo(self, self.variables).read_runs(),
+            "select_run": lambda: Undo(self, self.variables).select(),
+            "undo_run": lambda: Undo(self, self.variables).write(),
+            "try_undone": lambda: Undo(self, self.variables).try_connections(),
+            "end_undo": lambda: Undo(self, self.variables).end(),
             "end_batch": lambda is_first=False: end_batch(self._record, self._task, self._hosts.batch, is_first)}
         if step not in steps:
             raise ValueError(f"step: {step!r} is not a step of the collection's own tasks")
@@ -85,10 +87,6 @@ class ActionModule(Step):
             raise ValueError('the task "Look at the node" has not run on this host. Run the whole role')
         set_timeout(self, self.host, settings.timeout)
         return NodeModules(HostSteps(self, self.variables.raw), self._record, settings)
-
-    @property
-    def _undo(self) -> Undo:
-        return Undo(self, self.variables)
 
     @property
     def _hosts(self) -> PlayHosts:
