@@ -276,7 +276,7 @@ def test_a_load_balancer_sees_whether_the_node_has_endpoints(nft_agent: Agent, t
         # The number of rules is also known after an update that failed.
         agent.state.write_json({"since": 0}, "guard", "rolling-back.json")
         api.put(local)
-        program.wait_for_log("NOT updated: the rollback of the last confirmed run was interrupted")
+        program.wait_for_log("NOT updated: the rollback of a confirmed run was interrupted")
         metrics = agent.node.exec("curl", "-s", "http://127.0.0.1:10249/metrics").splitlines()
         assert [int(line.split()[1]) > 30 for line in metrics if 'IPv4",table="nat"' in line] == [True]
         agent.state.remove("guard", "rolling-back.json")

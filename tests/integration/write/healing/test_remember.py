@@ -181,6 +181,8 @@ def test_under_a_guard_configurations_are_pending(nft_node: Node, tmp_path: Path
     nft_node.module(**CLUSTER, **options)
     applied = (tmp_path / "applied/kube_nat_chains.json").read_bytes()
     arm(tmp_path)
+    state_dir = StateDir(str(tmp_path))
+    runs.save(state_dir, [runs.Run("run-1", state_dir.read_json("guard", "armed.json")["since"])])
     assert not nft_node.module(**CLUSTER, **options, guard="run-1")["changed"]
     assert not runs.read(StateDir(str(tmp_path)))[-1].modules
     assert not (tmp_path / "pending").exists()
