@@ -178,6 +178,7 @@ def _remove_files(state_dir: StateDir, needed: Collection[tuple[str, ...]]) -> N
             state_dir.remove(*path)
     for name in state_dir.names(GUARD):
         if name.startswith(LEFT_PREFIX):
+            # No record names this folder any more, and the next save tries again.
             shutil.rmtree(state_dir.file(GUARD, name), ignore_errors=True)
 
 
