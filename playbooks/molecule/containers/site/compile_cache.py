@@ -1,0 +1,58 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Cache the compiled code of Ansible modules. ``sitecustomize.py`` imports this file.
+
+Ansible sends a module and its libraries to a node as source code in a zip file. To compile them takes half of the time
+of a module. The cache is in ``__pycache__``, by the hash of the source.
+"""
+
+from __future__ import annotations
+
+import builtins
+import contextlib
+import hashlib
+import marshal
+import os
+import sys
+import zipimport
+from types import CodeType
+
+_compile = zipimport._compile_source
+
+
+def _compile_cached(path: str, source: bytes) -> CodeType:
+    folder = os.path.join(os.path.dirname(__file__), "__pycache__")
+    file = os.path.join(folder, f"{hashlib.sha1(source).hexdigest()}.{sys.implementation.cache_tag}.pyc")
+    with contextlib.suppress(OSError), open(file, "rb") as cached:
+        # marshal.load is several times slower, because it reads each value separately.
+        code: CodeType = marshal.loads(cached.read())
+        return code
+    code = _compile(path, source)
+    # The folder may be read-only, and another process may write the same file. In a container, it can have this pid.
+    unfinished = f"{file}.{os.urandom(8).hex()}"
+    with contextlib.suppress(OSError):
+        os.makedirs(folder, exist_ok=True)
+        with open(unfinished, "wb") as cached:
+            marshal.dump(code, cached)
+        os.replace(unfinished, file)
+    return code
+
+
+def _compile_packed(source, filename, *arguments, **options):
+    """Also cache the code of the controller, and what a node does not keep: that of audits and of the node agent."""
+    if str(filename).startswith("/dev/null/nodenet/") and "optimize" in options:
+        return _compile_cached(filename, source + f"\n# {filename}".encode())
+    # Ansible imports the files of collections without Python's cache for compiled code.
+    if sys._getframe(1).f_globals.get("__name__") == "ansible.utils.collection_loader._collection_finder":
+        # With its path in a comment, a file does not share its entry with its copy in an archive.
+        path = os.path.realpath(filename)
+        return _compile_cached(path, os.fsencode(source) + f"\n# {path}".encode())
+    # Without dont_inherit, the code would get the __future__ import of this file.
+    if len(arguments) < 3:
+        options.setdefault("dont_inherit", True)
+    return _builtin_compile(source, filename, *arguments, **options)
+
+
+zipimport._compile_source = _compile_cached
+_builtin_compile, builtins.compile = builtins.compile, _compile_packed
