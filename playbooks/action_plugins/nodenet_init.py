@@ -38,7 +38,8 @@ class ActionModule(ActionBase):
         try:
             additions = find_additions(Path(self._task.args["dest"]), resolve(variables, "nodenet_ci"),
                                        job_variables(variables), Path(C.CONFIG_FILE) if C.CONFIG_FILE else None,
-                                       resolve(variables, "nodenet_inventories"))
+                                       resolve(variables, "nodenet_inventories"),
+                                       resolve(variables, "nodenet_playbook"))
             if not self._task.check_mode:
                 additions.write()
         except (ValueError, OSError) as error:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 from ansible.plugins.action import ActionBase
@@ -16,6 +17,7 @@ from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.look.connection import server_of
 from ..plugin_utils.change.role.earlier_tasks import EarlierTasks
 from ..plugin_utils.change.role.loop_items import loop_options
+from ..plugin_utils.change.role.scenario_tasks import run_and_note
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
 from ..plugin_utils.common.node.membership import NO_NODE, lacks_node, note_host
@@ -49,7 +51,9 @@ class ActionModule(ActionBase):
             if writes or is_reviewed:
                 earlier.check()
             self.choose_connection(variables, task_vars)
-            result = self.run_module(options, task_vars or {})
+            run = partial(self.run_module, options, task_vars or {})
+            is_noted = (writes or is_reviewed) and module in MODULE_ORDER
+            result = run_and_note(self._task.delegate_to or host, module, options.values, run) if is_noted else run()
             if writes:
                 note_own_task(host, module, result)
             if (writes or is_reviewed) and not result.get("failed"):

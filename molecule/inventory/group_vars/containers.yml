@@ -17,4 +17,5 @@ container_init: false
 #   pods          names and numbers of pods. An address of a pod is an item of pod_networks followed by the number.
 #                 A pod can have a list of "addresses" instead
 #   ports         the server stands in for endpoints with these ports, see packets.py. A pod can have this key, too
+#   shows_names   the node has a kubelet. It shows each pod that has "shown_as" with that NAMESPACE/NAME
 network: {}

@@ -28,6 +28,11 @@ jobs:
           .nodenet-ci/bin/ansible-galaxy collection install --no-deps --force -r requirements.yml
           export ANSIBLE_ROLES_PATH="$PWD/.nodenet-ci/roles"
           .nodenet-ci/bin/ansible-galaxy role install --force -r requirements.yml
+      - name: Keep the image of the containers between runs
+        uses: actions/cache@v5
+        with:
+          path: .nodenet-ci/image
+          key: nodenet-image-${{ hashFiles('requirements.yml', 'molecule/*/packages') }}
       - name: Test the variables on containers
         env:
           NODENET_QUEUE_BASE: ${{ github.event.merge_group.base_ref }}
@@ -80,9 +85,11 @@ jobs:
             fi
           fi
           ansible=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_ROLES_PATH,ANSIBLE_VAULT_PASSWORD_FILE
-          image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR
+          export NODENET_IMAGE_CACHE="$PWD/.nodenet-ci/image"
+          image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR,NODENET_IMAGE_CACHE
+          set -o pipefail
           sudo --preserve-env="NODENET_BASE,$ansible,$image" env "PATH=$PATH" \
-            molecule test -s nodenet --no-command-borders
+            molecule test -s nodenet --no-command-borders 2>&1 | tee molecule/nodenet.log
       - name: Show the review in the summary
         if: always()
         run: |
@@ -102,6 +109,13 @@ jobs:
         with:
           name: molecule
           path: molecule/*/nodenet-junit.xml
+
+      - name: Publish the log
+        if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: log
+          path: molecule/nodenet.log
 
   # Reads the real nodes, and changes no rules. Only this job gets the secrets of the environment.
   plan:

@@ -12,6 +12,13 @@ nodenet-molecule:
   timeout: 45 minutes
   variables:
     GIT_DEPTH: "0"
+  # The image of the containers.
+  cache:
+    key:
+      prefix: nodenet-image
+      files: [requirements.yml]
+    paths: [.nodenet-ci/image]
+    when: always
   before_script:
     - |
       python3 -m venv .nodenet-ci
@@ -69,12 +76,14 @@ nodenet-molecule:
         fi
       fi
       ansible=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_ROLES_PATH,ANSIBLE_VAULT_PASSWORD_FILE
-      image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR
+      export NODENET_IMAGE_CACHE="$PWD/.nodenet-ci/image"
+      image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR,NODENET_IMAGE_CACHE
+      set -o pipefail
       sudo --preserve-env="NODENET_BASE,$ansible,$image" env "PATH=$PATH" \
-        molecule test -s nodenet --no-command-borders
+        molecule test -s nodenet --no-command-borders 2>&1 | tee molecule/nodenet.log
   artifacts:
     when: always
-    paths: [molecule/*/nodenet-junit.xml, molecule/*/review.*]
+    paths: [molecule/*/nodenet-junit.xml, molecule/*/review.*, molecule/nodenet.log]
     reports:
       junit: molecule/*/nodenet-junit.xml
 

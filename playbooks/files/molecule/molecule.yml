@@ -5,6 +5,7 @@ ansible:
   cfg:
     defaults:
       callback_result_format: yaml
+      internal_poll_interval: 0.05
       localhost_warning: false
 scenario:
   test_sequence: [destroy, create, converge, idempotence, verify, destroy]

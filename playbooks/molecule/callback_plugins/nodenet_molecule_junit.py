@@ -7,9 +7,14 @@ from __future__ import annotations
 
 import atexit
 import os
+import sys
 from pathlib import Path
 from typing import Any
 
+# This is the first code of a step, so the cache has all of the collection that Ansible loads for it.
+sys.path.append(str(Path(__file__).parents[1] / "containers/site"))
+
+import compile_cache  # noqa: F401  # pylint: disable=unused-import
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.junit import write_error
 
@@ -31,6 +36,8 @@ class CallbackModule(CallbackBase):
 
     def v2_playbook_on_start(self, playbook: Any) -> None:
         """Plan to write an error. There is no event for a playbook that Ansible refuses."""
+        # Molecule reads through a pipe, so the lines of a long step would appear only at its end.
+        sys.stdout.reconfigure(line_buffering=True)
         if directory := os.environ.get("MOLECULE_SCENARIO_DIRECTORY"):
             atexit.register(write_error, Path(directory), Path(playbook._file_name).stem,
                             "Ansible has ended before it ran the step")

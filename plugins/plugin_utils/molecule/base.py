@@ -18,6 +18,7 @@ import yaml
 from ...module_utils.cluster.lenient import list_or_empty, value_at
 from ...module_utils.messages import printable, short_repr
 from .checkout import Checkout
+from .playbook_files import WRITING
 from .settings import EARLIER_SETTINGS, SETTINGS, ScenarioError, Settings, find_settings, read_settings
 
 BASE = "NODENET_BASE"
@@ -27,7 +28,6 @@ _GIT = ("git", "--no-optional-locks", "-c", "core.hooksPath=/dev/null", "-c", "c
 _SUBMODULE = "160000"
 #: In each directory of roles, the CI job installs those of the base's requirements.yml here.
 _OWN_ROLES = ".base"
-_WRITING = r"metal\.nodenet\.(node|kube_nat|calico_nat|kube_nat_chains|calico_masq|floating_ip|service_loop_block)\b"
 _trailers = re.compile(r"(?im)^[ \t]*Accept-Loss:(.*)$").findall
 
 
@@ -64,8 +64,14 @@ class BaseCheckout(Checkout):
     def _writes_rules(self, *revision: str) -> bool:
         # Without a match, git fails.
         with suppress(ScenarioError):
-            return bool(self._git(self._top, "grep", "-lE", _WRITING, *revision, "--", "*.yml", "*.yaml"))
+            return bool(self._git(self._top, "grep", "-lE", WRITING, *revision, "--", "*.yml", "*.yaml"))
         return False
+
+    def changed_files(self) -> list[Path]:
+        """Return the files that the working tree has added or changed."""
+        names = (self._git(self._top, "diff", "--name-only", "-z", self.commit, "--")
+                 + self._git(self._top, "ls-files", "-z", "--others", "--exclude-standard")).split("\0")
+        return [self._top / name for name in names if (self._top / name).is_file()]
 
     def has_other_collection(self) -> bool:
         """Return whether the change installs another version of this collection."""
@@ -95,8 +101,7 @@ class BaseCheckout(Checkout):
 
     def unversioned(self) -> list[str]:
         """Return the inventories and exports that the base shares with the working tree."""
-        exports = () if self.settings.is_made_up else self.settings.cluster
-        paths = [Path(path).resolve() for path in (*self.settings.inventory, *exports)]
+        paths = [Path(path).resolve() for path in (*self.settings.inventory, *self.settings.cluster)]
         return [path.name for path in paths if not path.is_relative_to(self._copy.resolve())]
 
     @cached_property
@@ -106,7 +111,7 @@ class BaseCheckout(Checkout):
         own = read_settings(next(filter(Path.exists, paths), find_settings(self._head.scenario)), self.project)
         return replace(own, inventory=[str(self._in_copy(Path(path))) for path in own.inventory],
                        cluster=[str(self._in_copy(Path(path))) for path in own.cluster],
-                       playbook=own.playbook and str(self._in_copy(Path(own.playbook)))).with_cluster_in(self.work)
+                       playbook=own.playbook and str(self._in_copy(Path(own.playbook))))
 
     @cached_property
     def search_paths(self) -> dict[str, str]:

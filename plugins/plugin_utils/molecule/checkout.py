@@ -14,16 +14,20 @@ from pathlib import Path
 from typing import Any
 
 from ...module_utils.messages import first_names
+from ..change.report.containers import VARIABLE, ContainerReview
+from ..change.role.scenario_tasks import TASKS_FILE
 from ..common.cluster.sources import load_cluster
+from ..common.variables.entry_lists import EXPECT
 from .ansible_cfg import vault_variables
 from .failure import FAILURE_FILE, FailedTask, StepFailed, playbook_failure
-from .isolation import CONTAINER_FILES, environment, isolated_playbook, repository_environment, write_json
-from .made_up import made_up_cluster
+from .isolation import CONTAINER_FILES, converge_command, environment, isolated_playbook, repository_environment
+from .made_up import PodPlaces, made_up_cluster
+from .play_record import FILES_FILE, PlayRecord
 from .settings import ScenarioError, Settings, find_settings, read_settings
 from .variables import InventoryHost
 
 #: Seconds for a command that is no playbook of the user.
-_TIME_LIMIT = 1200
+TIME_LIMIT = 1200
 _COLOURS = re.compile("\x1b\\[[0-9;]*m")
 
 
@@ -33,11 +37,13 @@ class Checkout:
     def __init__(self, project: Path, scenario: Path, work: Path, show: Callable[[str], None]) -> None:
         """``scenario``: the directory of molecule.yml. ``work``: one for temporary files. ``show`` prints a line."""
         self.project, self.scenario, self.work, self.show = project, scenario, work, show
+        #: That of the last playbook, also if it has failed.
+        self.record = PlayRecord()
 
     @cached_property
     def settings(self) -> Settings:
         """The settings, with paths in this directory."""
-        return read_settings(find_settings(self.scenario), self.project).with_cluster_in(self.work)
+        return read_settings(find_settings(self.scenario), self.project)
 
     @cached_property
     def search_paths(self) -> dict[str, str]:
@@ -55,7 +61,7 @@ class Checkout:
                                     {"variables_file": str(path), "molecule_playbook": self.settings.playbook})
         output: list[str] = []
         try:
-            self.run_playbook(["timeout", "--verbose", str(_TIME_LIMIT), *command], self.search_paths,
+            self.run_playbook(["timeout", "--verbose", str(TIME_LIMIT), *command], self.search_paths,
                               "the inventory or the playbook cannot be read without network access", output.append)
         except StepFailed:
             self.show("\n".join(output))
@@ -67,23 +73,31 @@ class Checkout:
             raise ScenarioError(f"{first_names(names)}: {problem}")
         return hosts
 
-    def read_cluster(self, hosts: Mapping[str, InventoryHost]) -> list[Any]:
-        """Return the objects of the export. Without one, write those that fit the hosts into its place first."""
+    def read_cluster(self, hosts: Mapping[str, InventoryHost], earlier: PodPlaces | None = None) -> list[Any]:
+        """Return the objects of the export. Without one, make up those that fit the hosts and the ``earlier`` pods."""
         if self.settings.is_made_up:
-            write_json(Path(self.settings.cluster[0]), {"kind": "List", "items": made_up_cluster(hosts)})
+            return made_up_cluster(hosts, earlier)
         return load_cluster(self.settings.cluster)
+
+    def converge(self, servers: Mapping[str, str], lists: Sequence[str], skip_tags: Sequence[str],
+                 variables: Mapping[str, str] | None = None, show: Callable[[str], None] | None = None) -> str:
+        """Run its playbook on the containers of some hosts, and return the output. See ``converge_command``."""
+        command = converge_command(self.settings, self.work, servers, [EXPECT, *lists], skip_tags)
+        # A review within the playbook must offer no pin.
+        about = json.dumps(ContainerReview([], True, []))
+        return self.run_playbook(command, {**self.search_paths, VARIABLE: about, **(variables or {})}, show=show)
 
     def run(self, argv: Sequence[str], problem: str = "", stdin: str = "",
             variables: Mapping[str, str] | None = None) -> str:
         """Run a command, and return its output. ``problem`` begins the message of a failure."""
         try:
             done = subprocess.run(argv, input=stdin, capture_output=True, text=True, errors="surrogateescape",
-                                  check=False, cwd=self.project, timeout=_TIME_LIMIT,
+                                  check=False, cwd=self.project, timeout=TIME_LIMIT,
                                   env={**environment(self.project), **(variables or {})})
         except FileNotFoundError:
             raise ScenarioError(f"the scenario needs the command {argv[0]}. Install it") from None
         except subprocess.TimeoutExpired:
-            raise ScenarioError(f"{' '.join(argv)} has not ended within {_TIME_LIMIT} seconds") from None
+            raise ScenarioError(f"{' '.join(argv)} has not ended within {TIME_LIMIT} seconds") from None
         if done.returncode != 0:
             raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
         return done.stdout
@@ -97,13 +111,19 @@ class Checkout:
         lines, failure_file = [], self.work / "failed_task.json"
         self.work.mkdir(parents=True, exist_ok=True)
         failure_file.unlink(missing_ok=True)
+        recorded = {FILES_FILE: self.work / "files.json", TASKS_FILE: self.work / "tasks.jsonl"}
+        for path in recorded.values():
+            path.unlink(missing_ok=True)
+            path.touch(mode=0o600)
         variables = {**environment(self.project), **(variables or {}), FAILURE_FILE: str(failure_file),
+                     **{name: str(path) for name, path in recorded.items()},
                      "ANSIBLE_CALLBACK_PLUGINS": str(CONTAINER_FILES / "callback_plugins")}
         with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, cwd=self.project, env=variables) as process:
             for line in process.stdout or ():
                 lines.append(_COLOURS.sub("", line.rstrip()))
                 (show or self.show)(f"  | {line.rstrip()}")
+        self.record = PlayRecord.take(*recorded.values())
         if process.returncode != 0:
             task = read_json(failure_file)
             raise StepFailed(playbook_failure(problem or f"the playbook {Path(argv[-1]).name} has failed",

@@ -44,6 +44,8 @@ class HostChoice:
     untested: dict[str, str] = field(default_factory=dict)
     #: The variables whose differences were ignored, because each host has its own value.
     identifying: set[str] = field(default_factory=set)
+    #: The chosen host that differs least, for each other one that gets rules.
+    nearest: dict[str, str] = field(default_factory=dict)
 
 
 def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings,
@@ -72,6 +74,7 @@ def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], setting
             choice.untested[host] = "no rules, because of node_kube_nat or node_state"
         else:
             nearest, names = _nearest(host, tested, variants)
+            choice.nearest[host] = nearest
             if names:
                 choice.untested[host] = (f"different from {nearest} in {', '.join(names)}, and left out by "
                                          f"{'the setting hosts' if settings.hosts else 'max_hosts'}")

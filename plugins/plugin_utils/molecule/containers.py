@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import hashlib
 import json
+import shutil
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import ansible.constants as C
 from ansible.utils.display import Display
@@ -18,19 +20,24 @@ from ansible.utils.display import Display
 from ...module_utils.system.unit_texts import HEAL_TIMER
 from ..common.cluster.reduce import reduce_files
 from ..common.files import COLLECTION
-from .checkout import Checkout, read_json
+from .checkout import TIME_LIMIT, Checkout, read_json
+from .command_client import run_in_container
 from .isolation import CONTAINER_FILES, write_json
 from .kept_proxy import stand_in_command, stand_in_options
 from .network import CLIENT_MARK, GATEWAY, GATEWAY_END, gateway_rules, port_of
 from .plan import Plan
+from .settings import ScenarioError
 
+_T = TypeVar("_T")
 #: The gateway's routing table for packets of its client.
 CLIENT_TABLE = 100
 #: Its table for the addresses that only the node under test has. It comes first.
 LED_TABLE = 101
-#: Where a container has the package ``module_utils``.
-_CODE = Path("/usr/local/lib/nodenet_utils")
-_EXPORT = "/usr/local/lib/nodenet-export.json.gz"
+#: All containers have this directory in their PYTHONPATH, and share its compiled code.
+_SHARED = "/usr/local/lib/nodenet"
+#: What they call the package ``module_utils``, and the export.
+_PACKAGE, _EXPORT = "nodenet_utils", "export.json.gz"
+_SERVER = "/run/nodenet-commands"
 _PREPARE_NODE = f"""
 # Without sources, apt updates its cache without a network. With the stamp, Ansible reports no change for that.
 rm -f /etc/apt/sources.list.d/*; : >/etc/apt/sources.list
@@ -53,15 +60,15 @@ class Containers:
         """``release``: that of Debian."""
         self._head, self._release, self._directory = head, release, head.scenario
         self._id = hashlib.sha256(bytes(self._directory)).hexdigest()[:8]
-        self._file = head.work / "created.json"
+        self._file, self._shared = head.work / "created.json", head.work / "shared"
 
     @property
     def _state(self) -> dict[str, Any]:
         return read_json(self._file) or {}
 
-    def name_of(self, node: str) -> str:
-        """Return what podman calls a container."""
-        return str(self._state["containers"][node])
+    def server_of(self, node: str) -> str:
+        """Return the socket at which a container takes commands."""
+        return f"/proc/{self._state['pids'][node]}/root{_SERVER}"
 
     @property
     def content(self) -> str:
@@ -74,7 +81,11 @@ class Containers:
 
     def fit(self, plan: Plan) -> bool:
         """Return whether they exist with the hosts, addresses, stand-ins for kube-proxy and packages of a plan."""
-        return self._state.get("layout") == self._layout(plan)
+        return self._state.get("layout") == self._layout(plan) and Path(self.server_of(GATEWAY)).exists()
+
+    def retire(self) -> None:
+        """Let them fit no plan, because a playbook has left something else than a fresh node has."""
+        write_json(self._file, {**self._state, "layout": None})
 
     def _layout(self, plan: Plan) -> list[Any]:
         packages = self._directory / "packages"
@@ -83,19 +94,10 @@ class Containers:
 
     def create(self, plan: Plan) -> None:
         """Start and connect new containers."""
-        head, work = self._head, self._head.work
         self.destroy()
-        names = {GATEWAY: "gateway", **{node.name: port_of(position) for position, node in enumerate(plan.nodes)}}
-        containers = {name: f"nodenet-{self._id}-{suffix}" for name, suffix in names.items()}
-        # Linux limits a host name to 64 characters.
-        hosts = {name[:64]: {"container": container, "container_init": name != GATEWAY}
-                 for name, container in containers.items()}
-        inventory = write_json(work / "containers.json", {"containers": {"hosts": hosts}})
-        variables = write_json(work / "create.json", {
-            "scenario_directory": str(self._directory), "checkout_id": self._id, "debian_release": self._release})
-        head.run_playbook(["ansible-playbook", "-i", inventory, "-e", f"@{variables}",
-                           str(CONTAINER_FILES / "create.yml")])
-        write_json(self._file, {"containers": containers})
+        suffixes = {GATEWAY: "gateway", **{node.name: port_of(position) for position, node in enumerate(plan.nodes)}}
+        names = {node: f"nodenet-{self._id}-{suffix}" for node, suffix in suffixes.items()}
+        self._start(names)
         self.connect(plan.network)
         self.run(GATEWAY, "nft", gateway_rules(plan.network[GATEWAY]))
         for version in GATEWAY_END:
@@ -104,30 +106,42 @@ class Containers:
             self.run(GATEWAY, "ip", f"-{version}", "rule", "add", "table", str(LED_TABLE))
         for node in plan.nodes:
             self.run(node.name, "timeout", "120", "sh", "-ec", _PREPARE_NODE)
-            head.run(["podman", "cp", str((COLLECTION / "plugins/module_utils").resolve()),
-                      f"{containers[node.name]}:{_CODE}"])
-        write_json(self._file, {"containers": containers, "layout": self._layout(plan)})
+        write_json(self._file, {**self._state, "layout": self._layout(plan)})
+
+    def _start(self, names: Mapping[str, str]) -> None:
+        """``names``: what podman calls each container."""
+        head, without_bytecode = self._head, shutil.ignore_patterns("__pycache__")
+        for source, target in ((COLLECTION / "plugins/module_utils", _PACKAGE), (CONTAINER_FILES / "site", "")):
+            shutil.copytree(source, self._shared / target, ignore=without_bytecode, dirs_exist_ok=True)
+        # Linux limits a host name to 64 characters.
+        request = {"scenario": str(self._directory), "release": self._release, "label": self._id,
+                   "containers": {node[:64]: [name, node != GATEWAY] for node, name in names.items()},
+                   "volumes": [f"{self._shared}:{_SHARED}"]}
+        head.run_playbook(["timeout", "--verbose", str(TIME_LIMIT), sys.executable,
+                           str(CONTAINER_FILES / "files/start.py"), json.dumps(request)],
+                          problem="the containers cannot be started")
+        server = (CONTAINER_FILES / "files/commands.py").read_text(encoding="utf-8")
+        on_each(names.values(), lambda name: head.run(
+            ["podman", "exec", "--interactive", f"--env=PYTHONPATH={_SHARED}", name, "python3", "-", _SERVER],
+            stdin=server))
+        pids = head.run(["podman", "inspect", "--format={{.State.Pid}}", *names.values()]).split()
+        write_json(self._file, {"containers": names, "pids": dict(zip(names, pids, strict=True))})
 
     def connect(self, descriptions: Mapping[str, Mapping[str, Any]]) -> None:
         """Give some of them the network, and exactly the addresses of pods, that their descriptions have."""
-        if network := [[name, self.name_of(name), description] for name, description in descriptions.items()]:
+        if network := [[name, self._state["containers"][name], own] for name, own in descriptions.items()]:
             self._head.run([sys.executable, str(CONTAINER_FILES / "files/network.py"),
                             write_json(self._head.work / "network.json", network)])
 
-    def write_proxy_rules(self, stand_ins: Mapping[str, Mapping[str, Any]], action: str) -> None:
-        """Do what kube-proxy does on the Nodes that keep it, each with its options.
-
-        ``action``: see ``files/kube_proxy.py``.
-        """
-        head = self._head
-        for node, options in stand_ins.items():
-            export = reduce_files(head.settings.cluster, C.DEFAULT_LOCAL_TMP, Display().vv)
-            container = self.name_of(node)
-            head.run(["podman", "cp", export.path, f"{container}:{_EXPORT}"])
-            head.run(["podman", "exec", f"--env=PYTHONPATH={_CODE.parent}", container,
-                      *stand_in_command(options, _EXPORT, action)],
-                     f"{node} has node_kube_nat: false, so its container needs kube-proxy's rules. They cannot be "
-                     "written with the export and the variables kube_nat_*")
+    def write_proxy_rules(self, stand_ins: Mapping[str, Mapping[str, Any]]) -> None:
+        """Do what kube-proxy does on the Nodes that keep it, each with its options."""
+        if stand_ins:
+            export = reduce_files(self._head.settings.cluster, C.DEFAULT_LOCAL_TMP, Display().vv)
+            shutil.copy(export.path, self._shared / _EXPORT)
+        on_each(stand_ins, lambda node: self.run(
+            node, *stand_in_command(stand_ins[node], f"{_SHARED}/{_EXPORT}"),
+            problem=f"kube-proxy keeps the Services of {node}, so its container needs kube-proxy's rules. They cannot "
+                    "be written with the export and the variables kube_nat_*"))
 
     def destroy(self) -> bool:
         """Remove them, also those of earlier settings. Return whether there were any."""
@@ -137,13 +151,25 @@ class Containers:
             self._head.run(["podman", "rm", "--force", "--time=0", *names])
         return bool(names)
 
-    def run(self, node: str, *argv: str, stdin: str = "") -> str:
-        """Run a command in a container, and return its output."""
-        return self._head.run(["podman", "exec", *(["--interactive"] if stdin else []), self.name_of(node), *argv],
-                              stdin=stdin)
+    def run(self, node: str, *argv: str, stdin: str = "", problem: str = "") -> str:
+        """Run a command in a container, and return its output. ``problem`` begins the message of a failure."""
+        problem = problem or f"{' '.join(argv)} has failed on {node}"
+        try:
+            done = run_in_container(self.server_of(node), argv, stdin.encode(), TIME_LIMIT)
+        except OSError as error:
+            raise ScenarioError(f"{problem}: {error}") from None
+        if done.returncode != 0:
+            raise ScenarioError(f"{problem}:\n{(done.stdout + done.stderr).decode(errors='replace')}")
+        return done.stdout.decode(errors="replace")
 
     def ask(self, node: str, command: str, question: object = None) -> Any:
         """Return an answer of ``commands/in_container.py``."""
-        return json.loads(self.run(node, "env", f"PYTHONPATH={_CODE.parent}", "python3", "-m",
-                                   f"{_CODE.name}.commands.in_container", command,
+        return json.loads(self.run(node, "python3", "-m", f"{_PACKAGE}.commands.in_container", command,
                                    stdin=json.dumps(question) if question else ""))
+
+
+def on_each(names: Iterable[str], function: Callable[[str], _T]) -> dict[str, _T]:
+    """Call a function for several containers at the same time, and return the result for each."""
+    with ThreadPoolExecutor() as pool:
+        futures = {name: pool.submit(function, name) for name in names}
+    return {name: future.result() for name, future in futures.items()}

@@ -21,7 +21,7 @@ from .entries.calico import CalicoChecks
 from .export import Export, Item, value
 from .kept_proxy import stand_in_options
 from .nodes import Node
-from .variables import TRAITS
+from .variables import TASKS, TRAITS, WITHOUT_EXPORT
 
 #: The change of a host that the base does not have.
 NEW_HOST = "new"
@@ -50,6 +50,9 @@ class EarlierNode(NamedTuple):
     balanced: Mapping[str, str] = {}
     #: The options of kube-proxy's rules if it has ``node_kube_nat: false``; otherwise None.
     kept_proxy: Mapping[str, Any] | None = None
+    #: See ``Node.named_pods``, and whether the node must show their names.
+    named_pods: Mapping[str, Sequence[str]] = {}
+    needs_names: bool = False
 
     @classmethod
     def of(cls, export: Export, node: Node) -> EarlierNode:
@@ -65,7 +68,8 @@ class EarlierNode(NamedTuple):
         return cls(node.host, node.gets_rules, hashes, floating_ips, named,
                    [calico.nat_address(), *calico.egress_checks().addresses()], parts_of(EXPECT, node.variables),
                    [entry.text for entry in node.expectations], node.refused, balanced,
-                   None if node.switch("node_kube_nat", True) else stand_in_options(node))
+                   None if node.switch("node_kube_nat", True) else stand_in_options(node), node.named_pods(export),
+                   WITHOUT_EXPORT in node.variables)
 
     def lasting_pods(self, export: Export) -> list[str]:
         """Return those of its pods of which a later export does not say whether they still run.
@@ -122,6 +126,12 @@ def changes_of(earlier: Mapping[str, EarlierNode], present: Mapping[str, Earlier
                 differences := earlier[name].hashes.items() ^ node.hashes.items()):
             changes[node.host] = json.dumps(sorted(differences))
     return changes
+
+
+def with_edited_tasks(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> list[str]:
+    """Return the hosts whose own tasks have got other options."""
+    return [node.host for name, node in present.items()
+            if name in earlier and earlier[name].hashes.get(TASKS) != node.hashes.get(TASKS)]
 
 
 def weaker_checks(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> Iterator[str]:

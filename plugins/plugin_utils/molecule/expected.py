@@ -74,6 +74,11 @@ class NodeExpectations:
             elif requested.is_selected:
                 self._resolve(finder, requested)
 
+    def names_unknown_service(self, entry: Expectation) -> bool:
+        """Return whether the destination of an entry has a name that no object has."""
+        name = entry.target.name
+        return bool(name) and name not in self._export.layout.services and name not in self._export.placed_pods.by_name
+
     def _resolve(self, finder: ConnectionFinder, requested: RequestedEntry) -> None:
         entry = requested.expectation
         try:
@@ -189,7 +194,9 @@ def add_unsent(by_host: dict[str, NodeExpectations], tested: Sequence[Node], che
     sent.update(*(own.unexposed for own in by_host.values()))
     first_hosts = {entry: own for own in reversed(by_host.values()) for entry in own.node.expectations}
     for entry, first in first_hosts.items():
-        if unresolved := next((own for own in by_host.values() if entry in own.problems), None):
+        if checks.settings.is_made_up and first.names_unknown_service(entry):
+            checks.left_out["expectations for Services, because there is no export"].add(entry.subject)
+        elif unresolved := next((own for own in by_host.values() if entry in own.problems), None):
             checks.fail(unresolved.node, EXPECTATION, entry.subject, unresolved.problems[entry])
         elif entry in first.external_names:
             checks.left_out["expectations for an ExternalName, whose address only DNS knows"].add(entry.subject)

@@ -109,6 +109,18 @@ class Export:
         return {name_of(item): item for item in self.kinds["Service"] if value(item, "spec", "healthCheckNodePort")
                 and value(item, "spec", "internalTrafficPolicy") != "Local" and not value(item, "spec", "externalIPs")}
 
+    def pods_on(self, node: str) -> dict[str, list[str]]:
+        """Return the addresses of the pods of a Node whose names are known."""
+        return self._pods_by_node.get(node, {})
+
+    @cached_property
+    def _pods_by_node(self) -> dict[str, dict[str, list[str]]]:
+        pods: dict[str, dict[str, list[str]]] = defaultdict(dict)
+        for name, addresses in sorted(self.placed_pods.by_name.items()):
+            for address in sorted(addresses):
+                pods[self.layout.node_by_pod.get(address, "")].setdefault(name, []).append(address)
+        return pods
+
     def named(self, kind: str, name: str) -> Item:
         """Return an object without a namespace, or an empty dictionary."""
         return next((item for item in self.kinds[kind] if value(item, "metadata", "name") == name), {})

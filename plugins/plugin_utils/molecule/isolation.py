@@ -47,11 +47,12 @@ _REPLACED: dict[str, Any] = {
     "ansible_become": False, "ansible_shell_type": "sh", "ansible_shell_executable": "/bin/sh",
     "ansible_pipelining": True, "persistence_python": "", "prerequisites_install": False,
     "prerequisites_br_netfilter": False,
-    "nodenet_cluster_api": None, "nodenet_cluster_objects": None, "kube_nat_cluster": "{{ node_cluster }}",
-    "calico_nat_cluster": "{{ node_cluster }}", "kube_nat_remote_src": False, "calico_nat_remote_src": False,
+    "nodenet_cluster_api": None, "nodenet_cluster_objects": None,
     "nodenet_hosts": CONTAINER_GROUP, "nodenet_serial": "100%", "nodenet_plan": False,
     "nodenet_current_endpoints": False, "nodenet_probes": [], "nodenet_probe_tasks": False,
     "nodenet_commit_confirm": False, "nodenet_strict": False, "node_probe_expectations": False}
+_WITH_EXPORT = {"kube_nat_cluster": "{{ node_cluster }}", "calico_nat_cluster": "{{ node_cluster }}",
+                "kube_nat_remote_src": False, "calico_nat_remote_src": False}
 #: Only the review has the user's values for these.
 _OF_VERDICT = (*REFUSING, "nodenet_accept", "node_accept")
 
@@ -60,7 +61,9 @@ def environment(project: Path) -> dict[str, str]:
     """Return the environment for Ansible."""
     kept = {name: text for name, text in os.environ.items()
             if not name.startswith("ANSIBLE_") or name.startswith(_KEPT_ENVIRONMENT)}
-    return {**kept, "PWD": str(project), "ANSIBLE_CONFIG": str(CONTAINER_FILES / "ansible.cfg"),
+    python_path = os.pathsep.join(filter(None, [kept.get("PYTHONPATH"), str(CONTAINER_FILES / "site")]))
+    return {**kept, "PYTHONPATH": python_path, "PWD": str(project),
+            "ANSIBLE_CONFIG": str(CONTAINER_FILES / "ansible.cfg"),
             "ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(C.COLLECTIONS_PATHS)}
 
 
@@ -115,7 +118,8 @@ def _users_command(settings: Settings, work: Path, containers: Mapping[str, str]
     if not settings.playbook:
         return isolated_playbook("metal.nodenet.apply", settings, work, containers, variables)
     # The user's own tasks can pass this to a module. As an extra variable, it also replaces each source of the roles.
-    variables.update(node_cluster=settings.cluster)
+    if not settings.is_made_up:
+        variables.update(node_cluster=settings.cluster)
     *command, playbook = isolated_playbook(settings.playbook, settings, work, containers, variables)
     return [*command, f"--limit={CONTAINER_GROUP}", *(f"--tags={tag}" for tag in settings.tags),
             *(f"--skip-tags={tag}" for tag in (*_NO_TEST_TAGS, *skip_tags, *settings.skip_tags)), playbook]
@@ -130,7 +134,7 @@ def write_json(path: Path, content: object) -> str:
 
 def isolated_playbook(playbook: str, settings: Settings, work: Path, containers: Mapping[str, str],
                       variables: Mapping[str, Any]) -> list[str]:
-    """Return the command that runs a playbook on the containers of some hosts, with these extra variables."""
+    """Return the command that runs a playbook with these extra variables. ``containers``: the server of each host."""
     folder = work / "isolated"
     shutil.rmtree(folder, ignore_errors=True)
     sources = [_with_export(Path(source), settings.cluster, folder / str(position))
@@ -140,17 +144,17 @@ def isolated_playbook(playbook: str, settings: Settings, work: Path, containers:
     sources.append(write_json(folder / "hosts.json", {CONTAINER_GROUP: {"hosts": dict.fromkeys(containers)}}))
     controller = {"molecule_connection": "local_offline" if settings.playbook else "local",
                   "molecule_python": sys.executable}
-    replaced = {**_REPLACED, "nodenet_cluster_file": settings.cluster}
-    if settings.is_made_up and playbook != _READ_VARIABLES:
-        # The real nodes have no cluster, so they get no Services. Only node_cluster may lack them.
-        replaced.update(node_kube_nat=False, node_cluster=settings.cluster, nodenet_cluster_file=None)
+    replaced = {**_REPLACED, **_WITH_EXPORT, "nodenet_cluster_file": settings.cluster}
+    if settings.is_made_up:
+        # Like the real nodes, the containers find their pods without any objects.
+        replaced = {**_REPLACED, "nodenet_cluster_file": None}
     if playbook == _READ_VARIABLES:
         # Its only task runs on localhost and connects to nothing. It needs the real connections of the other hosts.
         controller["ansible_connection"] = replaced.pop("ansible_connection")
     for name in C.LOCALHOST:
         write_json(folder / f"host_vars/{name}.json", controller)
     for host, container in containers.items():
-        write_json(folder / f"host_vars/{host}.json", {"podman_piped_container": container})
+        write_json(folder / f"host_vars/{host}.json", {"podman_piped_server": container})
     extra = write_json(folder / "variables.json", {**replaced, "nodenet_dir": str(work / "nodenet"), **variables})
     return [str(CONTAINER_FILES / "files/offline.sh"), "ansible-playbook",
             *(f"--inventory={source}" for source in sources), f"--extra-vars=@{extra}", playbook]

@@ -1,15 +1,16 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Makes up Nodes and Pods for a scenario without an export, so that each entry of the inventory has a pod.
+"""Makes up Nodes and Pods for a scenario without an export, so that each name and pattern has a pod.
 
 Each host with entries becomes a Node. A pod runs on the first host whose entry names it. Its address comes from the
-networks that the variables name, or else from a default network.
+networks that the variables name, or else from a default network. Only the checks get these objects. The containers
+show the pods as real nodes do.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 
 from ansible.constants import LOCALHOST
@@ -17,33 +18,40 @@ from ansible.module_utils.common.validation import check_type_list
 
 from ...module_utils.expectations.expectation import as_address
 from ...module_utils.expectations.layout import valid_networks
+from ...module_utils.pods.selection import ANY_POD, selects
 from ..common.node.exported_pods import pool_networks_in
 from ..common.variables.settings import EGRESS
 from .export import Item, family, plain
 from .network import is_in
 from .nodes import Node
 from .settings import ScenarioError
-from .variables import InventoryHost
+from .variables import TASKS, InventoryHost
 
 _DEFAULT_PODS = {4: "10.244.0.0/16", 6: "fd00:244::/56"}
 _FIRST_NODE = {4: ip_address("198.18.0.11"), 6: ip_address("2001:2::11")}
 #: The length of the prefix of one Node's pods.
 _BLOCK = {4: 24, 6: 64}
+#: The host and the addresses of each pod, by NAMESPACE/NAME.
+PodPlaces = Mapping[str, tuple[str, Sequence[str]]]
 
 
-def made_up_cluster(hosts: Mapping[str, InventoryHost]) -> list[Item]:
-    """Return the objects. Raises ``ScenarioError`` if the inventory needs a real export, or has no entries."""
+def made_up_cluster(hosts: Mapping[str, InventoryHost], earlier: PodPlaces | None = None) -> list[Item]:
+    """Return the objects. Raises ``ScenarioError`` if the inventory needs a real export, or has no entries.
+
+    ``earlier``: the pods of the base. They go on running, unless only entries of other hosts name them now.
+    """
     nodes = []
     for name, host in sorted(hosts.items()):
         node = Node(name, {"node_kube_nat": False, **host["variables"]}, {})
-        if host.get("names_services") or node.switch("node_kube_nat", False):
-            raise ScenarioError(f"the setting cluster is missing, but the variables of {name} have a cluster or "
-                                "Services. Set it to the path of an export")
+        lists_services = TASKS in node.variables and "kube_nat_services" in node.variables
+        if host.get("names_services") or (node.switch("node_kube_nat", False) and not lists_services):
+            raise ScenarioError(f"the setting cluster is missing, but the variables or tasks of {name} have a cluster "
+                                "or Services. Set it to the path of an export")
         if name not in LOCALHOST and node.gets_rules:
             nodes.append(node)
     if not nodes:
         raise ScenarioError("the setting cluster is missing, and no host has entries. Set it to the path of an export")
-    return _MadeUpCluster(nodes).items()
+    return _MadeUpCluster(nodes, earlier or {}).items()
 
 
 def _mappings(node: Node) -> list[Item]:
@@ -58,11 +66,10 @@ def _pod_networks(node: Node) -> list[str]:
 class _MadeUpCluster:
     """The networks and pods of some hosts."""
 
-    def __init__(self, nodes: list[Node]) -> None:
+    def __init__(self, nodes: list[Node], earlier: PodPlaces) -> None:
         self._nodes = nodes
         self._blocks: dict[str, list[str]] = {node.host: [] for node in nodes}
-        #: The host and the addresses of each pod, by NAMESPACE/NAME.
-        self._pods: dict[str, tuple[str, list[str]]] = {}
+        self._pods: dict[str, tuple[str, Sequence[str]]] = {}
         self._versions = {4}
         # The addresses that entries give come first, so that no other host gets their networks.
         for node in nodes:
@@ -70,7 +77,9 @@ class _MadeUpCluster:
         for node in nodes:
             for version in sorted(self._versions):
                 self._add_block(node, version)
+        self._keep_pods(earlier)
         self._add_named_pods()
+        self._add_expected_pods()
 
     def items(self) -> list[Item]:
         """Return the Nodes and the Pods."""
@@ -123,6 +132,25 @@ class _MadeUpCluster:
         if is_free:
             self._blocks[node.host].append(block)
         return is_free
+
+    def _keep_pods(self, earlier: PodPlaces) -> None:
+        selectors = {node.host: node.pod_names(()) for node in self._nodes}
+        for name, (host, addresses) in earlier.items():
+            hosts = [other for other, own in selectors.items() if any(selects(selector, name) for selector in own)]
+            fits = {*map(family, addresses)} == self._versions and all(
+                is_in(address, self._blocks.get(host, ())) and not self._is_taken(address) for address in addresses)
+            if fits and (host in hosts or not hosts):
+                self._pods[name] = host, addresses
+
+    def _add_expected_pods(self) -> None:
+        """A destination is a Service, unless its kind says otherwise or a pod has that name."""
+        for node in self._nodes:
+            for entry in node.expectations:
+                if entry.via and {node.host, "all", *node.variables.get("group_names", ())}.isdisjoint(entry.via):
+                    continue
+                for selector in entry.pod_names([entry.target.name]):
+                    if not any(selects(selector, name) for name in self._pods):
+                        self._pods[selector.replace(ANY_POD, "pod-0")] = node.host, list(self._free_addresses(node))
 
     def _add_named_pods(self) -> None:
         """A pattern gets one pod for each address that it has, because only one node can have an address."""

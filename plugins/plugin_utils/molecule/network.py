@@ -9,10 +9,11 @@ client is outside of the cluster, and its endpoints are those of all other nodes
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_network
 from typing import Any
 
@@ -64,13 +65,22 @@ class Network:
         #: The name of a node's interface, if it is not eth0.
         self.interfaces: dict[str, str] = {}
         self._reviewed: set[str] = set()
-        self._nat_addresses: dict[str, set[str]] = defaultdict(set)
+        #: By the name of each Node that shows the names of its pods: NAMESPACE/NAME of each network namespace.
+        self._shown: dict[str, dict[str, str]] = {}
+        #: The addresses that only the scenario gives to each Node.
+        self.nat_addresses: dict[str, set[str]] = defaultdict(set)
         self._led: dict[str, dict[str, bool]] = defaultdict(dict)
 
     def add_endpoint(self, address: str, port: int, node: str) -> None:
         """Let a stand-in reply at an address. It is on its node if that is tested."""
         place = node if any(node == tested.name for tested in self._nodes) else GATEWAY
         self._ports[self.places.setdefault(address, (place, ENDPOINTS))].add(port)
+
+    def show_pods(self, node: str, pods: Mapping[str, Sequence[str]]) -> None:
+        """Give each of these pods its own namespace, whose name the node shows. Call this before any other method."""
+        self._shown[node] = {_namespace_of(name, addresses): name for name, addresses in pods.items()}
+        for name, addresses in pods.items():
+            self.places.update(dict.fromkeys(addresses, (node, _namespace_of(name, addresses))))
 
     def add_client(self, address: str, node: str) -> None:
         """Place a client. It gets its own namespace, because it can also be an endpoint of other clients."""
@@ -79,7 +89,7 @@ class Network:
     def add_source_address(self, node: str, address: str) -> None:
         """Give a node an address with which pods leave, unless a Node or a pod has it."""
         if address not in {*self._node_addresses, *self.places}:
-            self._nat_addresses[node].add(address)
+            self.nat_addresses[node].add(address)
             self.lead_to(node, address)
 
     def lead_to(self, node: str, address: str, by_neighbours: bool = False) -> None:
@@ -185,7 +195,7 @@ class Network:
                      for address, place in self.places.items() if place == (node.name, "")]
         return {**self._servers(node.name), "links": [{"name": interface, "to": GATEWAY, "port": port}],
                 "addresses": {interface: [*addresses, f"{NODE_END[4]}/32", f"{NODE_END[6]}/64"],
-                              "lo": sorted(self._nat_addresses[node.name])},
+                              "lo": sorted(self.nat_addresses[node.name])},
                 # Its servers run only during verify, so that they take no port from the user's programs.
                 "has_server": False,
                 # The scenario itself uses this key, see lead_to.
@@ -199,18 +209,33 @@ class Network:
         if name in self._reviewed:
             # Only the base may have endpoints on this node.
             names.add(ENDPOINTS)
-        pods = [{"name": pod, "ports": sorted(self._ports[name, pod]),
+        shown = self._shown.get(name, {})
+        pods = [{"name": pod, "ports": sorted(self._ports[name, pod]), "shown_as": shown.get(pod),
                  "addresses": sorted(address for address, place in self.places.items() if place == (name, pod))}
                 for pod in sorted(names)]
-        return {"ports": sorted(self._ports[name, ""]), "pods": pods}
+        return {"ports": sorted(self._ports[name, ""]), "pods": pods, "shows_names": name in self._shown}
 
 
-def with_pods(description: dict[str, Any], addresses: Iterable[str]) -> dict[str, Any]:
-    """Return the description of a node whose endpoints have these addresses, and no others. Its clients stay."""
-    pods = description["pods"]
-    own = set(addresses).difference(*(pod["addresses"] for pod in pods if pod["name"] != ENDPOINTS))
-    return {**description, "pods": [{**pod, "addresses": sorted(own)} if pod["name"] == ENDPOINTS else pod
-                                    for pod in pods]}
+def _namespace_of(name: str, addresses: Sequence[str]) -> str:
+    """The name of its link has only eleven characters for it. A pod with other addresses is a new one."""
+    return "n" + hashlib.sha256(json.dumps([name, addresses]).encode()).hexdigest()[:10]
+
+
+def with_pods(description: dict[str, Any], addresses: Iterable[str],
+              named: Mapping[str, Sequence[str]]) -> dict[str, Any]:
+    """Return the description of a node whose endpoints have these addresses, and no others. Its clients stay.
+
+    ``named``: the pods that it shows, if it shows any.
+    """
+    pods = [pod for pod in description["pods"] if not pod["shown_as"]]
+    if description["shows_names"]:
+        ports = {pod["name"]: pod["ports"] for pod in description["pods"]}
+        for name, own in named.items():
+            namespace = _namespace_of(name, own)
+            pods.append({"name": namespace, "ports": ports.get(namespace, []), "shown_as": name, "addresses": own})
+    rest = set(addresses).difference(*(pod["addresses"] for pod in pods if pod["name"] != ENDPOINTS))
+    return {**description, "pods": [{**pod, "addresses": sorted(rest)} if pod["name"] == ENDPOINTS else pod
+                                    for pod in sorted(pods, key=lambda pod: pod["name"])]}
 
 
 def gateway_rules(description: dict[str, Any]) -> str:

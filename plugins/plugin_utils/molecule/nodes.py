@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
@@ -15,10 +15,12 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.cluster.fields import is_name
+from ...module_utils.cluster.kinds import names_of_pods
 from ...module_utils.cluster.lenient import list_or_empty
 from ...module_utils.expectations.expectation import Expectation
 from ...module_utils.expectations.layout import is_within, valid_networks
 from ...module_utils.messages import short_repr
+from ...module_utils.pods.selection import selects
 from ..change.judge.gate import BY_CAUSE, REFUSING, REPLACING
 from ..common.cluster.host_nodes import NodeIndex
 from ..common.selection.destinations import Destination
@@ -27,7 +29,7 @@ from ..common.variables.expect_variables import read_expectations
 from ..common.variables.settings import CALICO_MODULES, EGRESS, has_own_list
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
-from .variables import DESTINATION, TRAITS
+from .variables import DESTINATION, TRAITS, UNLISTED, WITHOUT_EXPORT
 
 
 @dataclass
@@ -60,7 +62,8 @@ class Node:
     def gets_rules(self) -> bool:
         """Whether the variables ask for any rules."""
         is_on = self.switch("node_kube_nat", True) or any(map(self.runs_calico, CALICO_MODULES))
-        return (is_on or bool(self.variables.get(EGRESS))) and self.variables.get("node_state") != "absent"
+        may_get_rules = is_on or bool(self.variables.get(EGRESS)) or UNLISTED in self.variables
+        return may_get_rules and self.variables.get("node_state") != "absent"
 
     @property
     def has_entries_for_pods(self) -> bool:
@@ -81,6 +84,20 @@ class Node:
                  for name in REFUSING if value(variables, name) is not None]
         effects = sorted({str(effect).strip() for _name, effects in lists for effect in effects})
         return effects if REPLACING in dict(lists) else [*effects, BY_CAUSE]
+
+    def pod_names(self, services: Container[str]) -> list[str]:
+        """Return the names and patterns of pods in its entries, and then those in its expectations."""
+        mappings = self.variables.get("calico_nat_floating_ip_mappings") or ()
+        sources = [entry["from"] for entry in self.variables.get(EGRESS) or ()]
+        return [*names_of_pods(mappings),
+                *(source for source in sources if not valid_networks([source])),
+                *(name for entry in self.expectations for name in entry.pod_names(services))]
+
+    def named_pods(self, export: Export) -> dict[str, list[str]]:
+        """Return the addresses of each pod of this node that such a name selects."""
+        selectors = self.pod_names(export.layout.services)
+        return {name: addresses for name, addresses in export.pods_on(self.name).items()
+                if any(selects(selector, name) for selector in selectors)}
 
     def address(self, version: int) -> str | None:
         """Return the first address of a family."""
@@ -124,7 +141,7 @@ def _in_container(of_host: Mapping[str, Any], settings: Settings) -> dict[str, A
     """Return the variables that count in a container. Another port or jump host changes nothing there."""
     variables = {name: given for name, given in of_host.items() if name != DESTINATION}
     if settings.is_made_up:
-        variables["node_kube_nat"] = False
+        return {"node_kube_nat": False, **variables, WITHOUT_EXPORT: True}
     return variables
 
 

@@ -22,6 +22,7 @@ from ..common.runtime.templating import as_template, evaluate, with_variables
 from ..common.variables.play_files import FileText, PlayFiles
 from ..common.variables.references import References
 from ..common.variables.unknown_variables import without_used
+from .playbook_files import files_of, needs_listing
 from .variables import is_read
 
 #: Ansible's own variables, and those of the connection.
@@ -39,7 +40,7 @@ class OwnPlaybook:
 
     def __init__(self, path: str, manager: Any, loader: Any, templar: Any) -> None:
         self._manager, self._loader, self._templar = manager, loader, templar
-        self._references = References()
+        self._path, self._references = Path(path), References()
         self._plays = []
         for play in Playbook.load(path, variable_manager=manager, loader=loader).get_plays():
             self._plays.append((play, self._hosts_of(play), _PlaySources(play, Path(path))))
@@ -59,6 +60,12 @@ class OwnPlaybook:
                     "expressions": [self._value(as_template(text), variables) for text in sources.expressions],
                     "mentions": sources.mentions(host)}
         return traits
+
+    def listing_key(self, raw: Mapping[str, Any]) -> str:
+        """Return ``InventoryHost.needs_listing``, or an empty text. ``raw``: the variables of any host."""
+        texts = [*files_of(self._path, raw).values(),
+                 *(text for _play, _hosts, sources in self._plays for text in sources.texts.values())]
+        return hashlib.sha256("".join(texts).encode()).hexdigest() if needs_listing(texts) else ""
 
     def without_used(self, near_misses: Mapping[str, str], raw: Mapping[str, Any]) -> dict[str, str]:
         """Return the misspelled variables of a host that the playbook does not use."""
@@ -130,7 +137,7 @@ class _PlaySources:
         files.add_file(playbook)
         files.add_role(_file_of(play).parent)
         files.add_play(play)
-        self._texts = files.contents
+        self.texts = files.contents
         expressions = {"".join(parts) for entry in files.texts for parts in _jinja_parts(entry.text)}
         expressions.update(entry.text for entry in files.texts if entry.keys.endswith(".when"))
         #: The templates whose value depends on the name of the host.
@@ -141,7 +148,7 @@ class _PlaySources:
         name = host if host.replace(".", "").isdigit() else host.partition(".")[0]
         has_name = re.compile(rf"(?<![^\W_]){re.escape(name)}(?![^\W_])").search
         mentions = {}
-        for path, text in self._texts.items():
+        for path, text in self.texts.items():
             if has_name(f"{path.parent.name}/{path.name}"):
                 mentions[str(path)] = text.splitlines()
             elif name in text and has_name(text):

@@ -20,16 +20,26 @@ from ...module_utils.trace.compare.effects import LOSSES
 from ..common.variables.entry_lists import EXPECT, parts_of
 from .checks import Check, Checks, FailureCause
 from .choice import HostChoice, choose_hosts
-from .earlier import EarlierNode, changes_of, left_by_pods, unseen_moves, weaker_checks, writer_changes
+from .earlier import (
+    EarlierNode,
+    changes_of,
+    left_by_pods,
+    unseen_moves,
+    weaker_checks,
+    with_edited_tasks,
+    writer_changes,
+)
 from .entries.calico import AddressClaim, CalicoChecks, add_lacking_mappings
 from .entries.egress import add_entries_without_pods, add_shared_addresses
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
-from .kept_proxy import has_services, nodes_with_stand_in, stand_in_options
+from .kept_proxy import Canaries, has_services, nodes_with_stand_in, stand_in_options
 from .network import GATEWAY, Network, with_pods
 from .nodes import Node, find_nodes, machine_warnings
+from .own_tasks import inline_services
 from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
+from .variables import TASKS, UNLISTED, WITHOUT_EXPORT
 
 _SHOWN = 8
 _FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refusal or no answer",
@@ -65,6 +75,12 @@ class Plan:
     writer_changes: Sequence[str]
     #: What gives each floating IP to a pod, by host with a container.
     claims: Mapping[str, Mapping[str, Sequence[AddressClaim]]]
+    #: For each Node whose Services kube-proxy may keep.
+    canaries: Mapping[str, Canaries]
+    #: See ``with_edited_tasks``.
+    with_edited_tasks: Sequence[str]
+    #: Sentences about what the containers have only from the scenario.
+    assumptions: Sequence[str]
 
     @property
     def stand_ins(self) -> dict[str, dict[str, Any]]:
@@ -88,7 +104,9 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
 
     ``earlier``: the Nodes of the base, if there is one.
     """
-    export, checks = Export(items), Checks(settings)
+    items = list(items)
+    with_inline = inline_services(items, hosts)
+    export, checks = Export(with_inline or items), Checks(settings)
     groups, nodes = groups_of(hosts), find_nodes(export, hosts, settings)
     expected = {node.host: NodeExpectations(export, node, groups) for node in nodes}
     earlier = earlier or {}
@@ -97,9 +115,9 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     choice = choose_hosts(export, hosts, settings, expected, changes)
     # A host that loses its rules has a container only for the review.
     tested = [node for node in choice.nodes if node.gets_rules or node.host not in changes]
-    with_stand_in = nodes_with_stand_in(export, choice.nodes)
+    with_stand_in = [] if with_inline else nodes_with_stand_in(export, choice.nodes)
     network = _add_checks(export, choice.nodes, [expected[node.host] for node in tested], with_stand_in, checks,
-                          [pod for old in earlier.values() for pod in old.pods])
+                          earlier)
     add_unsent(expected, tested, checks)
     for own in expected.values():
         _add_contradictions(export, own.node, checks)
@@ -114,8 +132,20 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     return Plan(choice, descriptions, earlier_descriptions, checks, network.places,
                 unseen_moves(earlier, present, names), left_by_pods(export, earlier, present), weaker,
                 _refuses_losses(expected.values()), with_stand_in, warnings,
-                _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
-                list(writer_changes(earlier, present)), _claims(export, choice.nodes))
+                {} if with_inline else _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
+                list(writer_changes(earlier, present)), _claims(export, choice.nodes),
+                {node.name: Canaries.of(export, node) for node in choice.nodes
+                 if settings.playbook and not node.switch("node_kube_nat", False)},
+                with_edited_tasks(earlier, present), list(_assumptions(choice.nodes, network, settings)))
+
+
+def _assumptions(nodes: Sequence[Node], network: Network, settings: Settings) -> Iterator[str]:
+    for node in nodes:
+        if addresses := network.nat_addresses[node.name]:
+            yield (f"The scenario has given the container of {one_line(node.host)} these source addresses, which the "
+                   f"real node may lack: {_some(addresses)}")
+    if settings.is_made_up:
+        yield "There is no export, so each name has got a pod. The real pods may not exist, or run on other nodes"
 
 
 def _claims(export: Export, nodes: Sequence[Node]) -> dict[str, dict[str, list[AddressClaim]]]:
@@ -149,7 +179,7 @@ def _describe(export: Export, network: Network, names: Sequence[str], earlier: M
     for name, old in of_base.items():
         network.add_for_review(name, old.lasting_pods(export), old.nat_addresses)
     descriptions = network.describe()
-    before = {name: with_pods(descriptions[name], old.pods) for name, old in of_base.items()}
+    before = {name: with_pods(descriptions[name], old.pods, old.named_pods) for name, old in of_base.items()}
     return descriptions, {name: before[name] for name in before if before[name] != descriptions[name]}
 
 
@@ -158,14 +188,17 @@ def _refuses_losses(hosts: Iterable[NodeExpectations]) -> bool:
 
 
 def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpectations],
-                with_stand_in: Sequence[Node], checks: Checks, earlier_pods: Iterable[str]) -> Network:
+                with_stand_in: Sequence[Node], checks: Checks, earlier: Mapping[str, EarlierNode]) -> Network:
     """Add the checks with packets, and return the network that they need. ``nodes``: all with a container."""
     if not tested:
         raise ScenarioError("there is nothing to test, because no host with a container gets rules")
     calico = [CalicoChecks(export, own.node) for own in tested]
     pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
     network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}),
-                      earlier_pods)
+                      [pod for old in earlier.values() for pod in old.pods])
+    for node in nodes:
+        if (pods := _shown_pods(export, node, earlier.get(node.name))) is not None:
+            network.show_pods(node.name, pods)
     for own in tested:
         own.place_clients(network)
     _add_services(export, [own.node for own in tested], with_stand_in, network, checks, pools)
@@ -176,10 +209,23 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
         calico_checks.add(network, checks)
         own.add(network, checks)
         calico_checks.egress_checks().add(network, checks)
-        if own.node.host not in {check.host for check in checks.all[first:]}:
+        if own.node.host not in {check.host for check in checks.all[first:]} and UNLISTED not in own.node.variables:
             without_checks.append(own.node)
     _leave_out(without_checks, len(without_checks) < len(tested), checks)
     return network
+
+
+def _shown_pods(export: Export, node: Node, old: EarlierNode | None) -> dict[str, Sequence[str]] | None:
+    """Return the pods whose names a node shows; None if its modules have an export, and need no names."""
+    if not (WITHOUT_EXPORT in node.variables or (old and old.needs_names)):
+        return None
+    pods: dict[str, Sequence[str]] = {}
+    if old:
+        # Without these, the review would not see that an edit takes an entry from its pod.
+        lasting, running = old.lasting_pods(export), export.pods_on(node.name)
+        pods = {name: running.get(name, addresses) for name, addresses in old.named_pods.items()
+                if name in running or {*addresses} <= {*lasting}}
+    return {**pods, **node.named_pods(export)}
 
 
 def _leave_out(nodes: Sequence[Node], has_tested_hosts: bool, checks: Checks) -> None:
@@ -208,12 +254,13 @@ def _add_services(export: Export, nodes: Sequence[Node], with_stand_in: Sequence
     for node in nodes:
         if node in with_stand_in:
             checks.left_out["the real kube-proxy, for which rules from the export stand in"].add(node.host)
-        elif checks.settings.is_made_up:
+        elif checks.settings.is_made_up and not node.switch("node_kube_nat", False):
             checks.left_out["Services and the real names and addresses of pods, because there is no export"].add(
                 node.host)
             continue
         elif not node.switch("node_kube_nat", True):
-            checks.left_out["Services, because node_kube_nat is false"].add(node.host)
+            reason = "the playbook does not write them" if TASKS in node.variables else "node_kube_nat is false"
+            checks.left_out[f"Services, because {reason}"].add(node.host)
             continue
         service_checks = ServiceChecks(export, node, network, checks, pools)
         for service in services:
@@ -267,6 +314,7 @@ def summary(plan: Plan) -> Iterator[str]:
         if alike := [host for host, tested in plan.hosts.same_as.items() if tested == node.host]:
             yield f"  hosts with the same variables: {_some(alike)}"
     yield from _left_out(plan.checks)
+    yield from plan.assumptions
     if plan.hosts.untested:
         yield "Hosts whose variables were validated, but not tested with packets:"
     by_reason = defaultdict(list)

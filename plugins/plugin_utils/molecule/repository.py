@@ -9,6 +9,7 @@ import glob
 import json
 import os
 import re
+import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,14 +17,16 @@ from typing import Any
 
 import yaml
 
-from ...module_utils.messages import short_repr
+from ...module_utils.messages import join_first, short_repr
 from ..common.cluster.yaml_documents import yaml_problem
 from ..common.files import COLLECTION
 from ..common.long_lines import joined, quoted
 from ..common.report.write import collection_version
 from .ansible_cfg import configured_paths
+from .export_secrets import secrets_problem
 from .job_variables import RENDER_COMMAND
 from .junit import FILE_NAME as JUNIT_FILE
+from .playbook_files import find_playbooks
 from .settings import SETTINGS, find_settings
 
 _TEMPLATES = COLLECTION / "playbooks/files"
@@ -35,6 +38,9 @@ _PREVIEW_FILES = {"github": ".github/workflows/nodenet-preview.yml", "gitlab": "
 _VARIABLES, _COMMAND = 'NODENET_VARIABLES: "{}"', 'NODENET_COMMAND: ""'
 #: The lines of molecule.yml below which Ansible's settings are.
 _MOLECULE_DEFAULTS = "  cfg:\n    defaults:\n"
+#: Lines of the template of the settings.
+_EXPORT, _PLAYBOOK = "cluster: cluster.json", "# playbook: site.yml"
+_APPLY = "metal.nodenet.apply"
 _PROJECT = "${MOLECULE_PROJECT_DIRECTORY}"
 #: The line of the templates that names the inventory.
 _INVENTORY = 'ANSIBLE_INVENTORY: "inventory.yml"'
@@ -99,11 +105,13 @@ class Additions:
 
 
 def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = None,
-                   ansible_cfg: Path | None = None, inventories: Sequence[str] = ()) -> Additions:
+                   ansible_cfg: Path | None = None, inventories: Sequence[str] = (),
+                   playbook: str | None = None) -> Additions:
     """Return the scenario, and the files for a CI system, if any. Raises ``RepositoryError`` and ``OSError``.
 
     ``preview``: the variables of a job that previews manifests, if there is to be one. ``ansible_cfg``: the
     configuration file that Ansible uses in ``top``, if any. ``inventories``: each gets its own scenario.
+    ``playbook``: the one that they run. By default, it is the one that uses the collection.
     """
     if preview and not ci:
         raise RepositoryError("a job that previews manifests needs a CI system. Set nodenet_ci to github or gitlab")
@@ -111,7 +119,11 @@ def find_additions(top: Path, ci: object, preview: Mapping[str, Any] | None = No
         raise RepositoryError(f"nodenet_ci: {short_repr(ci)} is not one of {', '.join(_CI_FILES)}")
     additions = Additions(top)
     for scenario, sources in _scenarios(top, ansible_cfg, inventories).items():
-        _add_scenario(additions, scenario, sources, _collections_setting(top, ansible_cfg), bool(preview))
+        choices = {**_export_choice(additions, scenario, sources, bool(preview)),
+                   **_playbook_choice(additions, scenario, playbook)}
+        _add_scenario(additions, scenario, sources, _collections_setting(top, ansible_cfg), choices)
+        if problem := secrets_problem(top, _exports(additions, scenario)):
+            raise RepositoryError(problem)
     if ci:
         _add_ci_files(additions, str(ci), preview)
         _add_requirements(additions)
@@ -139,23 +151,45 @@ def _scenarios(top: Path, ansible_cfg: Path | None, inventories: Sequence[str]) 
     return scenarios
 
 
-def _lacks_export(top: Path, sources: Sequence[str]) -> bool:
-    """In an empty directory, the user has yet to add both inventory and export."""
-    return any((top / path).exists() for path in sources or ["inventory.yml"]) and not (top / "cluster.json").exists()
+def _export_choice(additions: Additions, scenario: str, sources: Sequence[str], needs_export: bool) -> dict[str, str]:
+    """Return the line of the settings with the export, by that of the template."""
+    top, stem = additions.top, f"cluster{scenario.removeprefix(_SCENARIO)}"
+    existing = [name for suffix in ("json", "yml", "yaml") if (top / (name := f"{stem}.{suffix}")).exists()]
+    # In an empty directory, the user has yet to add both inventory and export.
+    has_inventory = any((top / path).exists() for path in sources or ["inventory.yml"])
+    if existing or needs_export or scenario != _SCENARIO or not has_inventory:
+        return {_EXPORT: f"cluster: {next(iter(existing), f'{stem}.json')}"}
+    additions.notes.append("There is no cluster.json, so the scenario makes up nodes and pods, and tests no "
+                           f"Services. If you have an export, set cluster in molecule/{scenario}/{SETTINGS}")
+    return {_EXPORT: f"# {_EXPORT}"}
+
+
+def _playbook_choice(additions: Additions, scenario: str, given: str | None) -> dict[str, str]:
+    """Return the same for the playbook. A scenario that exists has its own."""
+    top = additions.top
+    if given and given != _APPLY and not (top / given).is_file():
+        raise RepositoryError(f"nodenet_playbook: {short_repr(given)} is not a file in {top}")
+    names = [given] if given else [str(path.relative_to(top)) for path in find_playbooks(top)]
+    if names[1:] and not find_settings(top / "molecule" / scenario).exists():
+        raise RepositoryError(f"several playbooks use the collection: {join_first(names, 10)}. Name the one that you "
+                              f"run on your nodes, such as: -e {shlex.quote(f'nodenet_playbook={names[0]}')}")
+    if len(names) != 1 or names == [_APPLY]:
+        return {}
+    additions.notes.append(f"The scenario {scenario} runs {names[0]}")
+    return {_PLAYBOOK: f"playbook: {quoted(names[0], 2)}"}
+
+
+def _exports(additions: Additions, scenario: str) -> list[str]:
+    name = str(find_settings(additions.top / "molecule" / scenario).relative_to(additions.top))
+    return [path for text in _texts_below(additions.read_yaml(name), "cluster") for path in text.split(",")]
 
 
 def _add_scenario(additions: Additions, scenario: str, sources: Sequence[str], collections_setting: str,
-                  needs_export: bool) -> None:
-    replacements = {_MOLECULE_DEFAULTS: _MOLECULE_DEFAULTS + collections_setting}
+                  choices: Mapping[str, str]) -> None:
+    replacements = {_MOLECULE_DEFAULTS: _MOLECULE_DEFAULTS + collections_setting, **choices}
     if sources:
         paths = joined([quoted(path, 14) for path in sources], ", ", ",\n" + " " * 12)
         replacements["inventory: inventory.yml"] = f"inventory: [{paths}]"
-    if scenario != _SCENARIO:
-        replacements["cluster: cluster.json"] = f"cluster: cluster{scenario.removeprefix(_SCENARIO)}.json"
-    elif not needs_export and _lacks_export(additions.top, sources):
-        replacements["cluster: cluster.json"] = "# cluster: cluster.json"
-        additions.notes.append("There is no cluster.json, so the scenario makes up nodes and pods, and tests no "
-                               f"Services. If you have an export, set cluster in molecule/{scenario}/{SETTINGS}")
     additions.scenarios.append(scenario)
     folder, templates = additions.top / "molecule" / scenario, _TEMPLATES / "molecule"
     targets = {template: folder / template.name for template in sorted(filter(Path.is_file, templates.iterdir()))}

@@ -29,8 +29,10 @@ from .checkout import Checkout, read_json
 from .failure import Failure, StepFailed, undo_advice
 from .isolation import review_command
 from .plan import Plan
+from .play_record import ModuleTask
 from .review_files import ReviewFiles, ScenarioResult
 from .settings import Settings
+from .task_review import task_diff, with_tasks
 
 _CASE = "review of the change"
 _REFUSES = "The review refuses this change"
@@ -79,7 +81,7 @@ class ChangeReview:
         check = partial(self._check, hosts, skip_tags)
         output: list[str] = []
         failure, path = check(settings, about, output.append)
-        other_tasks = changing_tasks(output)
+        other_tasks, tasks = changing_tasks(output), self._head.record.tasks
         if failure and settings.playbook and not _is_refusal(path and read_json(path)):
             # Many roles fail in check mode on a new host, for example for a service that they have not installed.
             # The first summary then has losses only for lack of that host, so only the error is shown.
@@ -93,34 +95,37 @@ class ChangeReview:
         if failure and not _is_refusal(path and read_json(path)):
             self._save("The review is incomplete", self._differences(), path)
             raise failure
-        if not path:
-            return self.leave_out("In check mode, no role of metal.nodenet has saved one. The log has the diff")
-        return self._judge(path, with_rules, other_tasks)
+        if not (path or tasks):
+            return self.leave_out("In check mode, no role or module of metal.nodenet has run")
+        return self._judge(path, tasks, with_rules, other_tasks)
 
-    def _judge(self, path: Path, with_rules: Collection[str], other_tasks: Sequence[str]) -> Case:
-        """Save the review in a file with its verdict, and return that."""
-        saved = read_json(path)
+    def _judge(self, path: Path | None, tasks: Sequence[ModuleTask], with_rules: Collection[str],
+               other_tasks: Sequence[str]) -> Case:
+        """Save the review with its verdict, and return that. ``path``: that of a role."""
+        saved = with_tasks(read_json(path) if path else None, tasks, self._plan.with_edited_tasks, self._accepted)
         left = sorted({*with_rules}.difference(saved["failed"], *(group["hosts"] for group in saved["groups"])))
         refused = [host for host in left if not self._accepted.covering([host])]
         accepted = [host for host in left if host not in refused]
         notes = [*([f"{self._about_left_hosts(accepted)}. This is accepted"] if accepted else ()), *self._differences()]
+        if not path:
+            notes += map(printable, _notes(self._plan, self._base))
         warnings = _without_effect(saved)
         if other_tasks:
             notes.append("These other tasks would change something, which only verify tests: "
                          f"{join_first(other_tasks, 10)}")
         verdict = _REFUSES if refused else _verdict_of(saved)
         headline = f"{verdict}. Without effect: {join_first(list(warnings), 3)}" if warnings else verdict
-        self._save(headline, notes, path)
+        self._save(headline, notes, path, task_diff(tasks))
         self._head.show(f"Review of the change: {self._files.path.with_suffix('.html')}")
         if refused or _is_refusal(saved):
             raise ReviewRefused(self._refusal(verdict, saved, refused))
         return Case(_CASE, "", "", [text for texts in warnings.values() for text in texts])
 
-    def _save(self, verdict: str, notes: Sequence[str], path: Path | None = None) -> None:
-        """``path``: the role's review."""
+    def _save(self, verdict: str, notes: Sequence[str], path: Path | None = None, diff: Sequence[str] = ()) -> None:
+        """``path``: the role's review. ``diff``: that of the modules' own tasks."""
         markdown, page = _formats_of(path) or ("", "")
         self._files.save(ScenarioResult(verdict, notes, markdown, page, writer_changes=self._plan.writer_changes,
-                                        entries=read_json(path)["entries"] if path else ()))
+                                        entries=read_json(path)["entries"] if path else (), diff=diff))
 
     def _refusal(self, verdict: str, saved: Mapping[str, Any], left: Sequence[str]) -> Failure:
         """``saved``: the role's review. ``left``: the hosts that the playbook leaves unaccepted."""
@@ -148,7 +153,7 @@ class ChangeReview:
                          "they are")
 
     def _differences(self) -> list[str]:
-        notes = list(self._plan.weaker)
+        notes = [*self._plan.weaker, *self._plan.assumptions]
         if self._base.has_other_collection():
             notes.append("The change installs another version of metal.nodenet. The base has run with the new one, "
                          "too, so only a plan on the real nodes shows what that changes")

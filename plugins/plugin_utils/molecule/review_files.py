@@ -41,10 +41,23 @@ class ScenarioResult(NamedTuple):
     #: The first step that has failed, and the fields of its ``Failure``.
     failed_step: str = ""
     failure: Sequence[Any] = ("",)
-    #: Who will write the Services, if that changes. This stands directly below the title.
+    #: Who will write the Services, if that changes.
     writer_changes: Sequence[str] = ()
     #: ``entries`` of the role's review, in which verify looks for the edit that makes it fail.
     entries: Sequence[Mapping[str, Any]] = ()
+    #: The changed playbooks and roles that the scenario has not run.
+    not_run: Sequence[str] = ()
+    #: What the modules' own tasks would change.
+    diff: Sequence[str] = ()
+
+    @property
+    def warnings(self) -> list[str]:
+        """What stands directly below the title."""
+        texts = list(self.writer_changes)
+        if self.not_run:
+            texts.append(f"The scenario has not run, and so not tested, these parts of the change: "
+                         f"{', '.join(self.not_run)}. See playbook and tags in settings.yml")
+        return _sentences(texts)
 
     @property
     def title(self) -> str:
@@ -92,16 +105,21 @@ class ReviewFiles:
         """Write both files."""
         write_json(self._state, result._asdict())
         (cause, *advice), details = result.cause, list(map(printable, Failure(*result.failure).details[:_MOST_LINES]))
-        writers = _sentences(result.writer_changes)
         is_folded = len(details) > _MOST_OPEN_LINES
-        _write(self.path, [f"# {result.title}", "", *(f"> **Warning:** {as_text(text)}.\n" for text in writers),
+        _write(self.path, [f"# {result.title}", "",
+                           *(f"> **Warning:** {as_text(text)}.\n" for text in result.warnings),
                            f"**{as_text(cause)}**", "",
                            *(f"{as_text(text)}\n" for text in advice),
-                           *_markdown_of_details(details, is_folded), *bullets(result.remarks), "", result.markdown])
-        block = render_template(_TEMPLATE, result=result, writers=writers, details=details, is_folded=is_folded)
+                           *_markdown_of_details(details, is_folded), *bullets(result.remarks), "",
+                           *(code_block("diff", result.diff) if result.diff else ()), result.markdown])
+        block = render_template(_TEMPLATE, result=result, details=details, is_folded=is_folded)
         # The role has rendered its page in another process, before the result was known.
         page = (result.page or _EMPTY_PAGE).replace("<header>", f"<header>\n{block}", 1)
         _write(self.path.with_suffix(".html"), [page])
+
+    def add_not_run(self, names: Sequence[str]) -> None:
+        """Save that field."""
+        self.save((self.read() or ScenarioResult())._replace(not_run=names))
 
     def add_failure(self, step: str, failure: Failure) -> None:
         """Save why a step has failed, unless an earlier one has."""

@@ -20,28 +20,28 @@ from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.kube_proxy.objects.cluster import read_cluster
 from ...module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ...module_utils.messages import first_names
-from ..change.report.containers import VARIABLE, ContainerReview
 from ..common.report.junit import FAILURE, Case
-from ..common.variables.entry_lists import EXPECT
 from .base import BASE, BaseCheckout
 from .causes import find_causes
 from .checkout import Checkout, read_json
-from .containers import Containers
+from .containers import Containers, on_each
 from .earlier import EarlierNode
 from .export import Export
 from .failed_checks import verify_failure
 from .failure import Failure, StepFailed
-from .isolation import (
-    converge_command,
-    write_json,
-)
+from .flushes import add_canaries, missing_canaries, refuse_flushed_proxy, refuse_flushed_rules
+from .isolation import write_json
 from .junit import variable_cases, verify_cases, write_cases, write_error
 from .nodes import find_nodes
+from .own_tasks import inline_services
 from .plan import Plan, make_plan, summary
+from .playbook_files import not_run
 from .review import ChangeReview, ReviewRefused, changing_tasks
 from .review_files import ReviewFiles, ScenarioResult
+from .run_cache import RunCache, clear_caches, command_of_molecule
 from .sending import send_checks
 from .settings import ScenarioError, Settings
+from .task_listing import TaskListing
 from .variables import TRAITS, InventoryHost, variable_problems
 
 #: Lines of a failed playbook that the JUnit file repeats.
@@ -117,9 +117,12 @@ class Scenario:
         if reviews:
             self._review_change()
         hosts = {node.host: node.name for node in self._plan.nodes}
-        before = [containers.run(node, "rules.py", "print") for node in hosts.values()]
+        before = self._rules()
         output = self._write(self._head, hosts, self._plan.expectation_lists)
-        after = [containers.run(node, "rules.py", "print") for node in hosts.values()]
+        self._listing(self._head).check(self._plan)
+        if reviews:
+            self._note_not_run()
+        after = self._rules()
         containers.note(_digest(self._plan))
         # Molecule reads the recap in the same way.
         has_changed = is_outdated or before != after or re.search("changed=[1-9]", output) is not None
@@ -127,35 +130,38 @@ class Scenario:
             self._files.add_failure("idempotence", _second_change(output))
         return has_changed
 
+    def _rules(self) -> dict[str, str]:
+        return on_each((node.name for node in self._plan.nodes),
+                       lambda node: self._containers.run(node, "rules.py", "print"))
+
+    def _listing(self, checkout: Checkout) -> TaskListing:
+        return TaskListing(checkout, self._containers, self._skip_tags)
+
+    def _note_not_run(self) -> None:
+        """Let the review name the changed files that the last playbook has left out."""
+        head = self._head
+        ran = {Path(name).resolve() for names in head.record.files.values() for name in names}
+        self._files.add_not_run(not_run(self._base.changed_files(), ran, head.settings.playbook, head.project))
+
     def _write(self, checkout: Checkout, hosts: Mapping[str, str], lists: Sequence[str]) -> str:
         """Run the playbook of a checkout on some hosts, each with its Node. Return its output."""
-        containers, settings = self._containers, checkout.settings
-        stand_ins = self._plan.stand_ins if checkout is self._head else self._plan.earlier_stand_ins
+        containers, plan = self._containers, self._plan
+        servers = {host: containers.server_of(node) for host, node in hosts.items()}
         containers.note("an unfinished playbook")
-        if not self._is_repetition:
-            containers.write_proxy_rules(stand_ins, "write")
-        names = {host: containers.name_of(node) for host, node in hosts.items()}
-        command = converge_command(settings, checkout.work, names, [EXPECT, *lists], self._skip_tags)
-        # A review within the playbook must offer no pin.
-        variables = {**checkout.search_paths, VARIABLE: json.dumps(ContainerReview([], True, []))}
-        output = checkout.run_playbook(command, variables)
-        if settings.playbook and not self._is_repetition:
-            self._refuse_flush(hosts, output)
-        if settings.playbook:
-            containers.write_proxy_rules(stand_ins, "restore")
+        if self._is_repetition:
+            return checkout.converge(servers, lists, self._skip_tags)
+        stand_ins = plan.stand_ins if checkout is self._head else plan.earlier_stand_ins
+        containers.write_proxy_rules(stand_ins)
+        add_canaries(containers, plan.canaries)
+        output = checkout.converge(servers, lists, self._skip_tags)
+        missing = missing_canaries(containers, plan.canaries)
+        if checkout is self._head:
+            refuse_flushed_proxy({host: missing[node] for host, node in hosts.items() if node in missing}, output,
+                                 checkout.settings)
+        if checkout.settings.playbook:
+            refuse_flushed_rules(containers, hosts, output, self._show)
+        containers.write_proxy_rules({node: options for node, options in stand_ins.items() if node in missing})
         return output
-
-    def _refuse_flush(self, hosts: Mapping[str, str], output: str) -> None:
-        missing = {}
-        for host, node in hosts.items():
-            try:
-                if texts := self._containers.ask(node, "flushed"):
-                    missing[host] = texts
-            except ScenarioError as error:
-                # Nothing heals a container, so the steps idempotence and verify still fail after a flush.
-                self._show(f"WARNING: whether the playbook has flushed rules on {host} is unknown: {error}")
-        if missing:
-            raise ScenarioError(_flush_message(missing, output))
 
     def _review_change(self) -> None:
         """Give the containers the rules of the base, and review the working tree on them."""
@@ -168,11 +174,13 @@ class Scenario:
                 case = review.leave_out(f"The base {self._base.commit[:12]} cannot converge, so the scenario can only "
                                         f"test fresh containers. The cause: {self._base.as_in_head(problem)}")
             else:
-                hosts = {node.host: containers.name_of(node.name) for node in plan.nodes}
-                with_rules = [node.host for node in plan.nodes if containers.ask(node.name, "written")]
+                hosts = {node.host: containers.server_of(node.name) for node in plan.nodes}
+                written = on_each((node.name for node in plan.nodes), lambda node: containers.ask(node, "written"))
+                with_rules = [node.host for node in plan.nodes if written[node.name]]
                 case = review.run(hosts, with_rules, self._skip_tags)
         except ReviewRefused as refusal:
             self._cases.append(refusal.case)
+            self._note_not_run()
             raise
         write_json(self._base.work / "case.json", case)
 
@@ -228,9 +236,10 @@ class Scenario:
     def destroy(self) -> bool:
         """Remove the containers, and the copy of the base. This is the last screen of a run, so repeat its result."""
         shutil.rmtree(self._work / "base", ignore_errors=True)
+        clear_caches(self._work, self._work / "base")
         changed, result = self._containers.destroy(), self._files.take()
         if result and self._revision:
-            self._show("\n".join([result.title, *result.writer_changes, *result.cause, *result.remarks,
+            self._show("\n".join([result.title, *result.warnings, *result.cause, *result.remarks,
                                   f"See {self._files.path}"]))
         return changed
 
@@ -247,7 +256,7 @@ class Scenario:
             known = {"commit": base.commit, "nodes": {}, "problem": ""}
             try:
                 base.copy()
-                known["nodes"] = _nodes_of(base)
+                known["nodes"] = _nodes_of(base, self._listing(base))
             except (ScenarioError, ValueError) as error:
                 known["problem"] = str(error)[:2000] or repr(error)
             write_json(base.work / "earlier_nodes.json", known)
@@ -259,7 +268,14 @@ class Scenario:
 
     @cached_property
     def _hosts(self) -> dict[str, InventoryHost]:
-        return self._head.read_hosts()
+        """All steps of one command of Molecule test the same variables."""
+        cache, key = RunCache(self._work, "hosts"), command_of_molecule()
+        hosts: dict[str, InventoryHost] | None = cache.read(key)
+        if hosts is None:
+            hosts = self._head.read_hosts()
+            if key:
+                cache.write(key, hosts)
+        return hosts
 
     def host_variables(self) -> dict[str, dict[str, Any]]:
         """Return the variables of each host, as Ansible evaluates them. Raises ``ScenarioError`` for wrong ones."""
@@ -273,14 +289,19 @@ class Scenario:
             self._cases += variable_cases(by_host)
             raise ScenarioError("\n".join(["the inventory has wrong variables:", *(
                 f"{first_names(names)}: {problem}" for problem, names in by_problem.items())]))
-        return {name: host["variables"] for name, host in hosts.items()}
+        return _variables_of(hosts)
 
     @cached_property
     def _plan(self) -> Plan:
-        settings, earlier = self._head.settings, self._earlier_nodes
+        head, earlier = self._head, self._earlier_nodes
+        pods = {name: (old.host, addresses) for old in earlier.values() for name, addresses in old.named_pods.items()}
+
+        def plan_of(hosts: Mapping[str, InventoryHost]) -> Plan:
+            return make_plan(head.read_cluster(hosts, pods), _variables_of(hosts), head.settings, earlier)
+
         try:
-            variables = self.host_variables()
-            return make_plan(self._head.read_cluster(self._hosts), variables, settings, earlier)
+            self.host_variables()
+            return plan_of(self._listing(head).with_tasks(self._hosts, plan_of))
         except ClusterFileError as error:
             raise ScenarioError(str(error)) from None
         except _INVALID as error:
@@ -288,15 +309,21 @@ class Scenario:
                                 "metal.nodenet.plan names its object and field") from None
 
 
-def _nodes_of(base: BaseCheckout) -> dict[str, EarlierNode]:
+def _variables_of(hosts: Mapping[str, InventoryHost]) -> dict[str, dict[str, Any]]:
+    return {name: host["variables"] for name, host in hosts.items()}
+
+
+def _nodes_of(base: BaseCheckout, listing: TaskListing) -> dict[str, EarlierNode]:
     """Raises ``ScenarioError`` or ``ValueError`` only for invalid input. Any other error is a bug."""
-    hosts = json.loads(base.as_in_head(json.dumps(base.read_hosts(), ensure_ascii=False)))
+    hosts: Mapping[str, InventoryHost] = base.read_hosts()
     items = []
     try:
+        hosts = listing.with_tasks(
+            hosts, lambda listed: make_plan(base.read_cluster(listed), _variables_of(listed), base.settings))
         items = base.read_cluster(hosts)
-        export = Export(items)
-        nodes = find_nodes(export, {name: host["variables"] for name, host in hosts.items()},
-                           Settings(is_made_up=base.settings.is_made_up))
+        variables = json.loads(base.as_in_head(json.dumps(_variables_of(hosts), ensure_ascii=False)))
+        export = Export(inline_services(items, variables) or items)
+        nodes = find_nodes(export, variables, Settings(is_made_up=base.settings.is_made_up))
         return {node.name: EarlierNode.of(export, node) for node in nodes}
     except _INVALID:
         # The checks take valid input for granted. The code that writes rules says what is wrong with it.
@@ -313,15 +340,6 @@ def _second_change(output: str) -> Failure:
         return Failure(f"{cause}, in these tasks: {first_names(tasks)}",
                        [f"If a task must change each time, give it the tag {_OF_IDEMPOTENCE}"])
     return Failure(cause)
-
-
-def _flush_message(missing: Mapping[str, Sequence[str]], output: str) -> str:
-    """``missing``: the rules by host. ``output``: that of the playbook, which tells whom to suspect."""
-    handlers = re.findall(r"(?m)^RUNNING HANDLER \[(.*)\]", output.rpartition("TASK [metal.nodenet.")[2])
-    suspects = f" These handlers ran afterwards: {first_names(handlers)}." if handlers else ""
-    return (f"the playbook has flushed rules after metal.nodenet wrote them, on {first_names(list(missing))}. Missing: "
-            f"{first_names(next(iter(missing.values())), 2)}.{suspects} Connections fail until the rules are restored. "
-            "Run the firewall first, then meta: flush_handlers, and metal.nodenet last")
 
 
 def _digest(plan: Plan) -> str:

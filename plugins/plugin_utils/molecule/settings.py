@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import shlex
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
@@ -42,12 +42,8 @@ class Settings:
     playbook: str = ""
     tags: list[str] = field(default_factory=list)
     skip_tags: list[str] = field(default_factory=list)
-    #: The user has no export, so ``cluster`` is a file that the scenario writes. See ``made_up.py``.
+    #: The user has no export. See ``made_up.py``.
     is_made_up: bool = False
-
-    def with_cluster_in(self, work: Path) -> Settings:
-        """Return settings that have a cluster. ``work``: the directory for one that is made up."""
-        return self if self.cluster else replace(self, cluster=[str(work / "made_up_cluster.json")], is_made_up=True)
 
     def skips(self, text: str) -> bool:
         """Return whether a pattern of ``skip`` matches the name of a Service or of a check."""
@@ -93,7 +89,7 @@ def read_settings(path: Path, project: Path) -> Settings:
         for absolute in values[name]:
             if not Path(absolute).exists():
                 raise ScenarioError(f"{path}: {name}: {absolute} does not exist")
-    return Settings(**{**values, "playbook": _playbook(path, project, values)})
+    return Settings(**{**values, "playbook": _playbook(path, project, values), "is_made_up": not values["cluster"]})
 
 
 def _playbook(path: Path, project: Path, values: dict[str, Any]) -> str:

@@ -29,6 +29,10 @@ DESCRIBING = ("group_names", "ansible_host", "kube_override_hostname", "nodenet_
 UNDEFINED = "undefined variables"
 #: The key for all else that the user's own playbook can tell hosts apart by.
 TRAITS = "traits for the playbook"
+#: The key for the modules and options of the host's own tasks, in their order.
+TASKS = "own tasks"
+#: Is set while they are unknown, and if one of them or the role finds pods without an export.
+UNLISTED, WITHOUT_EXPORT = "own tasks are unknown", "finds pods without an export"
 #: The key for the fields of the ``Destination`` that the real host has.
 DESTINATION = "destination of the connection"
 
@@ -44,6 +48,8 @@ class InventoryHost(TypedDict):
     problem: NotRequired[str]
     #: Set if it has ``node_cluster`` or ``kube_nat_services``.
     names_services: NotRequired[bool]
+    #: The hash of the playbook's files, if only a run shows what they write.
+    needs_listing: NotRequired[str]
 
 
 @cache

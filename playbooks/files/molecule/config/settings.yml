@@ -3,7 +3,7 @@
 inventory: inventory.yml
 cluster: cluster.json
 
-# Your own playbook instead of metal.nodenet.apply, so that its other roles count, too.
+# The playbook that you run on your nodes. Without one, the scenario runs metal.nodenet.apply.
 # playbook: site.yml
 # tags: [nodenet, firewall]
 

@@ -32,6 +32,9 @@ class ActionModule(ActionBase):
             if playbook:
                 hosts[host]["variables"][TRAITS] = playbook.traits(host, raw)
                 hosts[host]["misspelled"] = playbook.without_used(hosts[host]["misspelled"], raw)
+        if playbook and hosts and (key := playbook.listing_key(hostvars.raw_get(next(iter(hosts))))):
+            for read in hosts.values():
+                read["needs_listing"] = key
         path = Path(self._task.args["dest"])
         # Values can come from a vault.
         path.touch(mode=0o600)

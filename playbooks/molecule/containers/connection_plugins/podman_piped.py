@@ -21,6 +21,10 @@ options:
     description: Name of the container.
     vars:
       - name: podman_piped_container
+  server:
+    description: Socket of C(files/commands.py) in the container. With it, a task does not call podman at all.
+    vars:
+      - name: podman_piped_server
 extends_documentation_fragment:
   - connection_pipelining
 """
@@ -30,10 +34,11 @@ from pathlib import Path
 
 from ansible.errors import AnsibleError
 from ansible.plugins.connection import ConnectionBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.command_client import run_in_container
 
 
 class Connection(ConnectionBase):
-    """Runs each command with ``podman exec``."""
+    """Runs each command with ``podman exec``, or through a server that it has started."""
 
     transport = "podman_piped"
     has_pipelining = True
@@ -65,6 +70,12 @@ class Connection(ConnectionBase):
         return done.stdout
 
     def _run(self, *argv: str, stdin: bytes | None) -> subprocess.CompletedProcess[bytes]:
+        if server := self.get_option("server"):
+            try:
+                return run_in_container(server, argv, stdin or b"")
+            except OSError as error:
+                raise AnsibleError(f"the container takes no commands: {error}. Give a task that stops all Python "
+                                   "programs the tag molecule-notest") from None
         if not self.get_option("container"):
             raise AnsibleError("this host has no container. Give a task that is delegated to it the tag "
                                "molecule-notest")

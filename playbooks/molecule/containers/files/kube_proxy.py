@@ -1,8 +1,4 @@
-"""Writes kube-proxy's rules in a container. PARAMETERS are those of the module kube_nat_chains, as JSON.
-
-    kube_proxy.py write PARAMETERS      before the user's playbook
-    kube_proxy.py restore PARAMETERS    after it, as kube-proxy does after a flush. If the playbook has run that module
-                                        itself, its rules stay
+"""Writes the rules of kube-proxy in a container: kube_proxy.py PARAMETERS.
 
 Unlike the module, this records nothing, so that the rules count as those of another program.
 The package nodenet_utils is the collection's module_utils.
@@ -15,7 +11,7 @@ import sys
 from functools import partial
 from typing import Any
 
-from nodenet_utils.agent.last_input import forget_params, recorded_params
+from nodenet_utils.agent.last_input import forget_params
 from nodenet_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from nodenet_utils.netfilter.errors import NetfilterError
 from nodenet_utils.reconcile.context import RunContext
@@ -32,11 +28,8 @@ def write_rules(params: dict[str, Any]) -> None:
     run(context, partial(KUBE_NAT_CHAINS.build, detection.params, detection.objects, context))
 
 
-def main(action: str, params: str) -> None:
-    if recorded_params(KUBE_NAT_CHAINS.name):
-        if action == "restore":
-            return
-        forget_params(KUBE_NAT_CHAINS.name)
+def main(params: str) -> None:
+    forget_params(KUBE_NAT_CHAINS.name)
     try:
         write_rules(json.loads(params))
     except (NetfilterError, ValueError) as error:

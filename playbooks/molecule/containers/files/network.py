@@ -4,7 +4,8 @@
 
 The file is JSON: [[HOST, CONTAINER, {"links": [...], "bridges": [...], ...}], ...]. inventory/group_vars/containers.yml
 describes the keys. Run it as root on the host of the containers. It keeps what exists, so it can restore the network
-after a container was restarted. Only a pod loses the addresses that its description lacks. Prints a line for each
+after a container was restarted. Only a pod loses the addresses that its description lacks, and ends if its node
+shows its name and no longer describes it. Prints a line for each
 created object. Does not change the network of the host.
 """
 
@@ -26,6 +27,9 @@ POD_MAC = "02:00:00:00:00:01"
 POD_INTERFACE_PREFIX = "cali"
 #: Scripts in this directory that are copied to the containers, and their destination.
 SCRIPTS, SCRIPT_DIRECTORY = ("packets.py", "rules.py"), "/usr/local/bin"
+PATH = f"{SCRIPT_DIRECTORY}:/usr/sbin:/usr/bin:/sbin:/bin"
+#: Each kubelet creates the first folder. The second has a file for each pod, from the runtime's calls of the CNI.
+POD_LOGS, CNI_RESULTS = "/var/log/pods", "/var/lib/cni/results"
 #: wait-for-network.service of the image waits for this file.
 NETWORK_READY = "/run/network-ready"
 
@@ -42,10 +46,9 @@ def run(*argv: str, text: str | None = None) -> str:
 class Host:
     """A container and the description of its network."""
 
-    def __init__(self, name: str, container: str, description: dict[str, Any]) -> None:
-        self.name, self.container, self.description = name, container, description
+    def __init__(self, name: str, container: str, description: dict[str, Any], pid: str) -> None:
+        self.name, self.container, self.description, self.pid = name, container, description, pid
         self.pods: dict[str, dict[str, Any]] = {pod["name"]: pod for pod in description.get("pods", [])}
-        self.pid = run("podman", "inspect", "--format", "{{.State.Pid}}", self.container).strip()
         if self.pid == "0":
             sys.exit(f"the container {self.container} is not running")
 
@@ -54,6 +57,9 @@ class Host:
 
     def inside(self, *argv: str, text: str | None = None) -> str:
         return run("nsenter", "-t", self.pid, "-n", "-m", "-p", *argv, text=text)
+
+    def write(self, path: str, text: str, mode: str = "644") -> None:
+        self.inside("install", "-D", f"--mode={mode}", "/dev/stdin", path, text=text)
 
     def links(self) -> set[str]:
         return {link["ifname"] for link in json.loads(self.ip("-j", "link"))}
@@ -111,6 +117,10 @@ def add_routes(host: Host) -> None:
 
 def create_pods(host: Host) -> None:
     existing = {line.split()[0] for line in host.inside("ip", "netns", "list").splitlines()}
+    if host.description.get("shows_names"):
+        host.inside("mkdir", "-p", POD_LOGS, CNI_RESULTS)
+        for name in existing.intersection(host.inside("ls", CNI_RESULTS).split()).difference(host.pods):
+            end_pod(host, name)
     for name, pod in host.pods.items():
         link = POD_INTERFACE_PREFIX + name
         if name not in existing:
@@ -118,6 +128,22 @@ def create_pods(host: Host) -> None:
             host.report(f"pod {name}")
         set_pod_addresses(host, name, link, pod["addresses"] if "addresses" in pod else [
             f"{network}{pod['number']}" for network in host.description["pod_networks"]])
+        if name not in existing and pod.get("shown_as"):
+            show_pod(host, name, pod)
+
+
+def show_pod(host: Host, name: str, pod: dict[str, Any]) -> None:
+    """Let the node show the name and the addresses of a pod, as containerd and CRI-O do."""
+    namespace, _slash, pod_name = pod["shown_as"].partition("/")
+    host.write(f"{CNI_RESULTS}/{name}", json.dumps({
+        "kind": "cniCacheV1", "containerId": name, "ifName": "eth0", "netns": f"/run/netns/{name}",
+        "cniArgs": [["K8S_POD_NAMESPACE", namespace], ["K8S_POD_NAME", pod_name], ["K8S_POD_UID", name]],
+        "result": {"ips": [{"address": address} for address in pod["addresses"]]}}))
+
+
+def end_pod(host: Host, name: str) -> None:
+    host.inside("sh", "-ec", f"ip link delete {POD_INTERFACE_PREFIX}{name}; ip netns pids {name} | xargs -r kill; "
+                             f"ip netns delete {name}; rm {CNI_RESULTS}/{name}")
 
 
 def create_pod(host: Host, name: str, link: str) -> None:
@@ -161,7 +187,8 @@ def start_servers(host: Host) -> None:
     for name, prefix, description in server_places(host):
         if not listens(host, prefix):
             arguments = ["stand-in", *map(str, description["ports"])] if "ports" in description else ["serve", name]
-            run("podman", "exec", "--detach", host.container, *prefix, f"{SCRIPT_DIRECTORY}/packets.py", *arguments)
+            host.inside("env", "-i", f"PATH={PATH}", "sh", "-c", 'setsid -f "$@" </dev/null >/dev/null 2>&1', "sh",
+                        *prefix, "packets.py", *arguments)
             host.report(f"server {name}")
 
 
@@ -179,10 +206,12 @@ def wait_for_servers(host: Host, seconds: float = 120) -> None:
 
 
 def main() -> None:
-    hosts = {entry[0]: Host(*entry) for entry in json.loads(Path(sys.argv[1]).read_text())}
+    entries = json.loads(Path(sys.argv[1]).read_text())
+    pids = run("podman", "inspect", "--format", "{{.State.Pid}}", *(entry[1] for entry in entries)).split()
+    hosts = {entry[0]: Host(*entry, pid) for entry, pid in zip(entries, pids)}
     for host in hosts.values():
         for script in SCRIPTS:
-            run("podman", "cp", str(Path(__file__).with_name(script)), f"{host.container}:{SCRIPT_DIRECTORY}/{script}")
+            host.write(f"{SCRIPT_DIRECTORY}/{script}", Path(__file__).with_name(script).read_text(), "755")
         host.ip("link", "set", "lo", "up")
         host.sysctl({"net/ipv6/conf/all/disable_ipv6": 0, "net/ipv6/conf/default/disable_ipv6": 0})
         create_bridges(host)

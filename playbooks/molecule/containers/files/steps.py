@@ -1,7 +1,4 @@
-"""Fails if a scenario lacks a step or a playbook. Molecule itself skips a missing playbook and succeeds.
-
-    steps.py SCENARIO_DIRECTORY
-"""
+"""Fails if a scenario lacks a step or a playbook. Molecule itself skips a missing playbook and succeeds."""
 
 from __future__ import annotations
 
@@ -31,5 +28,7 @@ def problems(scenario: Path) -> Iterator[str]:
                 yield f"the playbook {playbook} of the step {name} does not exist"
 
 
-if __name__ == "__main__":
-    sys.exit("\n".join(f"{sys.argv[1]}/molecule.yml: {problem}" for problem in problems(Path(sys.argv[1]))) or None)
+def check_steps(scenario: Path) -> None:
+    """End the program if the scenario lacks a step or a playbook."""
+    if text := "\n".join(f"[ERROR]: {scenario}/molecule.yml: {problem}" for problem in problems(scenario)):
+        sys.exit(text)

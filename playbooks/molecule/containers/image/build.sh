@@ -10,6 +10,7 @@
 #
 #   NODENET_BASE_IMAGE            another image to start from
 #   NODENET_DEBIAN_MIRROR         where debootstrap gets the packages (default: http://deb.debian.org/debian)
+#   NODENET_IMAGE_CACHE           a directory that keeps the image for machines that are new in each run
 set -euo pipefail
 
 release=${1:?usage: build.sh RELEASE [PACKAGES]}
@@ -44,13 +45,37 @@ choose_settings() {
 
 # add_packages BASE PACKAGES IMAGE
 add_packages() {
-    podman build --quiet --network host --build-arg "BASE=$1" --build-arg "PACKAGES=$2" --tag "$3" "$here" >/dev/null
+    podman build --network host --build-arg "BASE=$1" --build-arg "PACKAGES=$2" --tag "$3" "$here" >&2
+}
+
+# Prints each twentieth line of debootstrap. It has about 600.
+progress() {
+    local line count=0
+    while IFS= read -r line; do
+        if ((count++ % 20 == 0)); then say "${line#I: }"; fi
+    done
+}
+
+archive_of() { printf '%s/%s.tar' "$NODENET_IMAGE_CACHE" "${1##*:}"; }
+
+# has_image IMAGE: it exists, or can be loaded from the cache. A damaged archive counts as none.
+has_image() {
+    if ! podman image exists "$1"; then
+        [ -n "${NODENET_IMAGE_CACHE:-}" ] && [ -f "$(archive_of "$1")" ] && say "loading it from $(archive_of "$1")" &&
+            podman load --quiet --input "$(archive_of "$1")" >&2 && podman image exists "$1"
+    fi
+}
+
+keep_image() {
+    [ -n "${NODENET_IMAGE_CACHE:-}" ] || return 0
+    mkdir -p "$NODENET_IMAGE_CACHE"
+    podman save --quiet "$1" >"$(archive_of "$1")"
 }
 
 pull_base() {
     if podman image exists "$base"; then return; fi
     # "podman pull" tries for minutes to reach a registry, so ask for something small first
-    timeout 15 podman manifest inspect "$base" >/dev/null 2>&1 && podman pull --quiet "$base" >/dev/null
+    timeout 15 podman manifest inspect "$base" >/dev/null 2>&1 && podman pull "$base" >&2
 }
 
 build_from_packages() {
@@ -61,7 +86,8 @@ build_from_packages() {
     chmod 755 "$root"
     # shellcheck disable=SC2086  # no third argument without a mirror
     debootstrap --variant=minbase --include="$(tr ' ' , <<<"${packages% }")" "$release" "$root" \
-        ${NODENET_DEBIAN_MIRROR:-} >"$root.log" 2>&1 || die "debootstrap failed:" "$(tail -n 20 "$root.log")"
+        ${NODENET_DEBIAN_MIRROR:-} 2>&1 | tee "$root.log" | progress ||
+        die "debootstrap failed:" "$(tail -n 20 "$root.log")"
     chroot "$root" sh -s <"$here/finish.sh" >&2
     tar -C "$root" --numeric-owner -cf - . | podman import --quiet --change CMD=/sbin/init - "$image" >/dev/null
 }
@@ -70,7 +96,7 @@ build_from_packages() {
 # Two scenarios that start at the same time must not build the image twice.
 exec 9>/run/lock/nodenet-image
 flock 9
-if ! podman image exists "$image"; then
+if ! has_image "$image"; then
     if pull_base; then
         say "building it from $base"
         choose_settings "$base"
@@ -82,11 +108,15 @@ if ! podman image exists "$image"; then
         install debootstrap
         build_from_packages
     fi
+    keep_image "$image"
 fi
 [ -n "${CONTAINERS_CONF:-}" ] || choose_settings "$image"
 if [ -n "$list" ]; then
     extended=$image-$(sha256sum <"$list" | cut -c1-6)
-    podman image exists "$extended" || add_packages "$image" "$(tr '\n' ' ' <"$list")" "$extended"
+    if ! has_image "$extended"; then
+        add_packages "$image" "$(tr '\n' ' ' <"$list")" "$extended"
+        keep_image "$extended"
+    fi
     image=$extended
 fi
 printf '%s\n%s\n' "$image" "${CONTAINERS_CONF:-}"

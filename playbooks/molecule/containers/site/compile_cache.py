@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Cache the compiled code of Ansible modules. ``sitecustomize.py`` imports this file.
+"""Caches the compiled code of Ansible modules and of collections, from the moment at which it is imported.
 
 Ansible sends a module and its libraries to a node as source code in a zip file. To compile them takes half of the time
 of a module. The cache is in ``__pycache__``, by the hash of the source.

@@ -270,6 +270,9 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "nodenet_inventories": PlaybookVariable("list", "molecule_init", {
         "molecule_init": "paths of inventories, each of which gets its own scenario"},
         computed_default="the inventory in ansible.cfg, or inventory.yml"),
+    "nodenet_playbook": PlaybookVariable("str", "molecule_init", {
+        "molecule_init": "path of the playbook that the scenario runs, or metal.nodenet.apply"},
+        computed_default="the only playbook that uses the collection, or else metal.nodenet.apply"),
     "nodenet_ci": PlaybookVariable("str", "molecule_init", {
         "molecule_init": "github or gitlab: also write requirements.yml and a CI file, which runs the scenario on each "
                          "pull request and a plan after the merge. See docs/ci.md"},

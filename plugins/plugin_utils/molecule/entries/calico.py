@@ -28,6 +28,7 @@ from ..export import Export, Item, family, plain, value
 from ..network import CLIENT, GATEWAY, PORT, Network, is_in
 from ..nodes import Node
 from ..settings import ScenarioError
+from ..variables import TASKS
 from .egress import OUTGOING, EgressChecks
 from .open_ports import tested_ports
 
@@ -154,7 +155,7 @@ class CalicoChecks:
             is_off = "node_calico_nat" in self._node.variables
             return "node_calico_nat is false" if is_off else "neither their list nor node_calico_nat is set"
         if not self._node.switch(switch, True):
-            return f"{switch} is false"
+            return "the playbook does not write them" if TASKS in self._node.variables else f"{switch} is false"
         if switch == "calico_nat_service_loop_block" and self._action == "disabled":
             return "their action is disabled"
         inline = {"calico_nat_floating_ip_mappings", "calico_nat_floating_ip_objects"} & set(self._node.variables)

@@ -1,0 +1,59 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Gives the results of the modules' own tasks in check mode the form of a role's review."""
+
+from __future__ import annotations
+
+import difflib
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Any
+
+from ...module_utils.messages import printable
+from ..change.judge.accepted_names import AcceptedNames
+from ..common.report.traffic import read_traffic
+from .play_record import ModuleTask
+
+_WITHOUT_ROLE: Mapping[str, Any] = {"failed": [], "groups": [], "entries": [],
+                                    "verdict": {"harms": [], "accept": [], "refused": False, "result": ""}}
+_MOST_LINES = 300
+
+
+def with_tasks(saved: Mapping[str, Any] | None, tasks: Sequence[ModuleTask], edited: Collection[str],
+               accepted: AcceptedNames) -> dict[str, Any]:
+    """Return a role's review, if there is one, with the hosts and the losses of some tasks.
+
+    ``edited``: the hosts whose tasks have got other options. On the others, only the export can cause a loss.
+    """
+    saved = saved or _WITHOUT_ROLE
+    hosts_by_loss, is_complete = defaultdict(list), True
+    for task in (task for task in tasks if task.traffic):
+        traffic = read_traffic(task.traffic or {})
+        is_complete = is_complete and not (traffic.unfinished or traffic.unlisted_losses)
+        for change in (change for change in traffic.known_changes if change.is_loss):
+            name = change.service_name or change.floating_ip or next(iter(change.entries), task.module)
+            ruling = "accepted" if accepted.covering([name]) else "refused" if task.host in edited else "reported"
+            hosts_by_loss[name, change.text, ruling].append(task.host)
+    harms = [{"kind": "loss", "subject": name, "text": text, "ruling": ruling, "hosts": hosts}
+             for (name, text, ruling), hosts in hosts_by_loss.items()]
+    refused, verdict = sorted({name for name, _text, ruling in hosts_by_loss if ruling == "refused"}), saved["verdict"]
+    return {**saved, "groups": [*saved["groups"], {"hosts": [task.host for task in tasks]}],
+            "verdict": {"harms": [*verdict["harms"], *harms], "accept": [*verdict["accept"], *refused],
+                        "refused": verdict["refused"] or bool(refused),
+                        "result": verdict["result"] if is_complete else "unknown"}}
+
+
+def task_diff(tasks: Sequence[ModuleTask]) -> list[str]:
+    """Return the lines that say what the tasks would change."""
+    lines = [printable(line) for task in tasks for line in _lines_of(task)]
+    return lines if len(lines) <= _MOST_LINES else [*lines[:_MOST_LINES], "… The log has the rest."]
+
+
+def _lines_of(task: ModuleTask) -> Iterator[str]:
+    if task.traffic:
+        yield from (f"# {task.host}: {change.text}" for change in read_traffic(task.traffic).changes)
+    for entry in task.diff or ():
+        title = f"{task.host}: {task.module}: {entry.get('after_header', '')}"
+        yield from difflib.unified_diff(entry.get("before", "").splitlines(), entry.get("after", "").splitlines(),
+                                        title, title, lineterm="")
