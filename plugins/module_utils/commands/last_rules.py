@@ -85,7 +85,7 @@ def check_again(definition: ModuleDefinition[ModuleOptions], params: Mapping[str
                 state_dir: StateDir) -> tuple[RunResult, RunContext]:
     """Run a module in check mode with the options that a run has recorded. Raises what the module raises."""
     last = Configuration(definition.name, dict(params)).options_for_rerun(definition.options)
-    last = replace(last, check_mode=True)
+    last = replace(last, check_mode=True, state_dir=state_dir.path)
     context = RunContext(last, definition.tables, CheckModeState(last.lock_timeout))
     context.with_traffic = False
     found = detect_options(definition, last, context, read_earlier_runs(state_dir, definition.name))

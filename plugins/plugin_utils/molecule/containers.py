@@ -24,7 +24,7 @@ from .checkout import TIME_LIMIT, Checkout, read_json
 from .command_client import run_in_container
 from .isolation import CONTAINER_FILES, write_json
 from .kept_proxy import stand_in_command, stand_in_options
-from .network import CLIENT_MARK, GATEWAY, GATEWAY_END, gateway_rules, port_of
+from .network import CLIENT_MARK, GATEWAY, GATEWAY_END, cni_rules, gateway_rules, port_of
 from .plan import Plan
 from .settings import ScenarioError
 
@@ -106,6 +106,7 @@ class Containers:
             self.run(GATEWAY, "ip", f"-{version}", "rule", "add", "table", str(LED_TABLE))
         for node in plan.nodes:
             self.run(node.name, "timeout", "120", "sh", "-ec", _PREPARE_NODE)
+            self.run(node.name, "nft", "-f", "-", stdin=cni_rules(plan.network[node.name]))
         write_json(self._file, {**self._state, "layout": self._layout(plan)})
 
     def _start(self, names: Mapping[str, str]) -> None:

@@ -57,6 +57,7 @@ class Network:
         self._pods = [endpoint for endpoints in export.endpoints.values() for endpoint in endpoints
                       if endpoint.node and endpoint.address not in self._node_addresses]
         self._of_pods = [*export.layout.pools, *(cidr for cidrs in self._pod_cidrs.values() for cidr in cidrs)]
+        self._cluster_networks = sorted({*self._of_pods})
         self._inside = [*pools, *blocked, *self._of_pods]
         #: Node (or the gateway) and pod of each address. The pod is empty for an address of the node itself.
         self.places = {address: (node.name, "") for node in nodes for address in node.addresses}
@@ -198,8 +199,8 @@ class Network:
                               "lo": sorted(self.nat_addresses[node.name])},
                 # Its servers run only during verify, so that they take no port from the user's programs.
                 "has_server": False,
-                # The scenario itself uses this key, see lead_to.
-                "led_addresses": self._led[node.name],
+                # The scenario itself uses these keys, see lead_to and cni_rules.
+                "led_addresses": self._led[node.name], "cluster_networks": self._cluster_networks,
                 "routes": [f"default via {GATEWAY_END[4]} dev {interface} src {self.node_address(node, 4)} onlink",
                            f"default via {GATEWAY_END[6]} dev {interface}"],
                 "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/send_redirects": 0 for name in ("all", interface)}}}
@@ -249,6 +250,16 @@ def gateway_rules(description: dict[str, Any]) -> str:
             rules.append(f"ct direction reply {match} daddr {{ {', '.join(absent)} }} drop")
     return "\n".join(["table inet gateway {", "chain prerouting {", "type filter hook prerouting priority mangle",
                       *rules, "}", "}", ""])
+
+
+def cni_rules(description: dict[str, Any]) -> str:
+    """Return the rules with which a node's CNI names the networks of all pods. No packet passes them."""
+    lines = []
+    for version, match in ((4, "ip"), (6, "ip6")):
+        rules = [f"{match} saddr {network} masquerade" for network in description["cluster_networks"]
+                 if family(network) == version]
+        lines += [f"table {match} flannel-ipv{version} {{", "chain unused {", *rules, "}", "}"] if rules else []
+    return "\n".join([*lines, ""])
 
 
 def port_of(position: int) -> str:

@@ -14,6 +14,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ...module_utils.messages import printable
+from ..change.judge.verdict import Risk
+from ..change.report.formats import headline_of
 from ..common.report.markdown import FOLD, UNFOLD, as_text, bullets, code_block
 from ..common.report.page.render import render_template
 from .checkout import Checkout, read_json
@@ -104,6 +106,10 @@ class ReviewFiles:
     def save(self, result: ScenarioResult) -> None:
         """Write both files."""
         write_json(self._state, result._asdict())
+        if result.failed_step:
+            good, failed = headline_of(Risk.NO_LOSS), f"{result.title}, although this plan shows no cause"
+            result = result._replace(markdown=result.markdown.replace(good, failed),
+                                     page=result.page.replace(good, failed))
         (cause, *advice), details = result.cause, list(map(printable, Failure(*result.failure).details[:_MOST_LINES]))
         is_folded = len(details) > _MOST_OPEN_LINES
         _write(self.path, [f"# {result.title}", "",

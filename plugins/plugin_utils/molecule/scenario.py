@@ -293,11 +293,11 @@ class Scenario:
 
     @cached_property
     def _plan(self) -> Plan:
-        head, earlier = self._head, self._earlier_nodes
+        head, settings, earlier = self._head, self._head.settings, self._earlier_nodes
         pods = {name: (old.host, addresses) for old in earlier.values() for name, addresses in old.named_pods.items()}
 
         def plan_of(hosts: Mapping[str, InventoryHost]) -> Plan:
-            return make_plan(head.read_cluster(hosts, pods), _variables_of(hosts), head.settings, earlier)
+            return make_plan(head.read_cluster(hosts, pods), _variables_of(hosts), settings, earlier)
 
         try:
             self.host_variables()

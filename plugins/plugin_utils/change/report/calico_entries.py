@@ -21,6 +21,7 @@ from ..judge.mapping_keys import OUTGOING, PORTS, KeyChange, key_effects
 from ..judge.verdict import Risk, Verdict
 from .causes import WITHOUT_PODS, CausedChange, Edit, endpoint_addresses
 from .change_warnings import lift_warnings, warnings_of
+from .containers import container_review
 from .effect_lines import effect_lines, source_of
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
@@ -144,7 +145,8 @@ def _floating_ip_warning(floating: FleetFloatingIP) -> str:
         return f"{holders}; {obstacle}" if obstacle else holders
     if obstacle:
         return obstacle
-    if (floating.left or floating.joined) and not floating.is_routed:
+    # Containers have none of the real routes.
+    if (floating.left or floating.joined) and not (floating.is_routed or container_review()):
         return f"nothing on the nodes routes it to {next(iter(floating.after))}. Check that the network does"
     if pods := floating.unconfirmed_pods:
         return f"nothing shows that a pod has the address {pods[0]}. Check that one does"

@@ -128,11 +128,15 @@ def _about_hosts(fleet: Fleet, preview: ManifestReport | None) -> Iterator[str]:
         yield f"Not read because of --limit: {counted_as(fleet.beyond_limit, 'host', 'hosts')}"
 
 
+def headline_of(risk: Risk, is_preview: bool = False) -> str:
+    """Return the first sentence of :func:`format_headline`."""
+    answers = {Risk.LOSS: "has losses", Risk.UNKNOWN: "may have losses", Risk.NO_LOSS: "has no losses"}
+    return f"{'The preview' if is_preview else 'The plan'} {answers[risk]}"
+
+
 def format_headline(fleet: Fleet, preview: ManifestReport | None = None) -> str:
     """Return the title of a page, which says whether there are losses."""
-    answers = {Risk.LOSS: "has losses", Risk.UNKNOWN: "may have losses", Risk.NO_LOSS: "has no losses"}
-    headline = f"{'The preview' if preview else 'The plan'} {answers[fleet.verdict.risk]}"
-    return ". ".join([headline, *count_not_met(fleet.expectations)])
+    return ". ".join([headline_of(fleet.verdict.risk, bool(preview)), *count_not_met(fleet.expectations)])
 
 
 def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
