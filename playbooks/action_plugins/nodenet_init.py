@@ -19,8 +19,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unk
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import (
     check_playbook_values,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.job_variables import job_variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.job_variables import job_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 
 
 class ActionModule(ActionBase):

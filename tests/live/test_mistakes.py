@@ -10,7 +10,7 @@ from contextlib import suppress
 from xml.etree import ElementTree
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 from support.samples.builders import endpoint, endpoint_slice, service

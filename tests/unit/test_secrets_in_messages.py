@@ -19,7 +19,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_file
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.saved_names import COMMANDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api_options import ApiOptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import RepositoryError, find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import (
+    RepositoryError,
+    find_additions,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, read_settings
 
 DIGEST = hashlib.sha512(b"invented").digest()

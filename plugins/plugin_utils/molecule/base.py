@@ -18,7 +18,7 @@ import yaml
 from ...module_utils.cluster.lenient import list_or_empty, value_at
 from ...module_utils.messages import printable, short_repr
 from .checkout import Checkout
-from .playbook_files import WRITING
+from .playbook.playbook_files import WRITING
 from .settings import EARLIER_SETTINGS, SETTINGS, ScenarioError, Settings, find_settings, read_settings
 
 BASE = "NODENET_BASE"

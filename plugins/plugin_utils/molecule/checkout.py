@@ -22,7 +22,7 @@ from .ansible_cfg import vault_variables
 from .failure import FAILURE_FILE, FailedTask, StepFailed, playbook_failure
 from .isolation import CONTAINER_FILES, converge_command, environment, isolated_playbook, repository_environment
 from .made_up import PodPlaces, made_up_cluster
-from .play_record import FILES_FILE, PlayRecord
+from .playbook.play_record import FILES_FILE, PlayRecord
 from .settings import ScenarioError, Settings, find_settings, read_settings
 from .variables import InventoryHost
 

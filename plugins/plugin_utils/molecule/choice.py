@@ -21,8 +21,8 @@ from .entries.calico import CalicoChecks
 from .entries.egress import EgressChecks
 from .expected import NodeExpectations
 from .export import Export, value, varied
-from .likeness import Likeness
 from .nodes import Node
+from .playbook.likeness import Likeness
 from .settings import Settings
 from .variables import DESCRIBING, TRAITS
 

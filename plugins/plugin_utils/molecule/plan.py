@@ -36,7 +36,7 @@ from .export import Export, Item, name_of
 from .kept_proxy import Canaries, has_services, nodes_with_stand_in, stand_in_options
 from .network import GATEWAY, Network, with_pods
 from .nodes import Node, find_nodes, machine_warnings
-from .own_tasks import inline_services
+from .playbook.own_tasks import inline_services
 from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
 from .variables import TASKS, UNLISTED, WITHOUT_EXPORT

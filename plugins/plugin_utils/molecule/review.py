@@ -29,10 +29,10 @@ from .checkout import Checkout, read_json
 from .failure import Failure, StepFailed, undo_advice
 from .isolation import review_command
 from .plan import Plan
-from .play_record import ModuleTask
+from .playbook.play_record import ModuleTask
+from .playbook.task_review import task_diff, with_tasks
 from .review_files import ReviewFiles, ScenarioResult
 from .settings import Settings
-from .task_review import task_diff, with_tasks
 
 _CASE = "review of the change"
 _REFUSES = "The review refuses this change"

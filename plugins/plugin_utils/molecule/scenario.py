@@ -29,19 +29,19 @@ from .earlier import EarlierNode
 from .export import Export
 from .failed_checks import verify_failure
 from .failure import Failure, StepFailed
-from .flushes import add_canaries, missing_canaries, refuse_flushed_proxy, refuse_flushed_rules
 from .isolation import write_json
 from .junit import variable_cases, verify_cases, write_cases, write_error
 from .nodes import find_nodes
-from .own_tasks import inline_services
 from .plan import Plan, make_plan, summary
-from .playbook_files import not_run
+from .playbook.flushes import add_canaries, missing_canaries, refuse_flushed_proxy, refuse_flushed_rules
+from .playbook.own_tasks import inline_services
+from .playbook.playbook_files import not_run
+from .playbook.task_listing import TaskListing
 from .review import ChangeReview, ReviewRefused, changing_tasks
 from .review_files import ReviewFiles, ScenarioResult
 from .run_cache import RunCache, clear_caches, command_of_molecule
 from .sending import send_checks
 from .settings import ScenarioError, Settings
-from .task_listing import TaskListing
 from .variables import TRAITS, InventoryHost, variable_problems
 
 #: Lines of a failed playbook that the JUnit file repeats.

@@ -11,7 +11,10 @@ import subprocess
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import RepositoryError, find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import (
+    RepositoryError,
+    find_additions,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 from support.harness.ci_jobs import FILES, PREVIEW_FILES
 from support.samples.user_repository import TOP, write_files

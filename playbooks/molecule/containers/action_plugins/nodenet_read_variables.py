@@ -11,7 +11,7 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import with_variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.own_playbook import OwnPlaybook
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.own_playbook import OwnPlaybook
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS, read_host
 
 

@@ -16,7 +16,7 @@ from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.private_names import parents_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.failure import FAILURE_FILE, FailedTask
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.play_record import FILES_FILE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.play_record import FILES_FILE
 
 DOCUMENTATION = r"""
 name: nodenet_play_record

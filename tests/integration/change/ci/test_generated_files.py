@@ -10,7 +10,7 @@ import subprocess
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 from support.harness.ci_jobs import git
 
 LONG = "directory with a long name/" * 7

@@ -9,7 +9,7 @@ import os
 import subprocess
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 from support.harness.ci_jobs import Job, commit, git
 from support.samples.user_repository import write_files
 

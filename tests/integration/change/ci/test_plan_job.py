@@ -10,7 +10,7 @@ import shutil
 import subprocess
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 from support.harness.ci_jobs import Job, git
 from support.harness.fleet import Fleet
 from support.harness.node import node

@@ -9,7 +9,7 @@ import json
 import shutil
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 from support.harness.ansible_cli import run_ansible
 from support.harness.ci_jobs import PREVIEW_FILES, Job, commit, git
 from support.samples.builders import endpoint_slice, kubernetes_node, service

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.made_up import made_up_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import SETTINGS, ScenarioError, Settings
 
 MAPPINGS = "calico_nat_floating_ip_mappings"

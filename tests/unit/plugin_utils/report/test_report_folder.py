@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snaps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import make_report_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.write import write_junit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collect import write_archive
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 
 
 def untracked(top):

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ..common.files import COLLECTION
+from ...common.files import COLLECTION
 
 #: The variable of the environment that names the file in which the callback saves ``PlayRecord.files``.
 FILES_FILE = "NODENET_FILES_FILE"

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..common.variables.preview_variables import APPLIED, DELETED, NAMESPACE, preview_variable
-from ..common.variables.resolver import resolve
-from ..common.variables.settings import Variables
+from ...common.variables.preview_variables import APPLIED, DELETED, NAMESPACE, preview_variable
+from ...common.variables.resolver import resolve
+from ...common.variables.settings import Variables
 
 RENDER_COMMAND = "nodenet_proposed_command"
 

@@ -17,17 +17,17 @@ from typing import Any
 
 import yaml
 
-from ...module_utils.messages import join_first, short_repr
-from ..common.cluster.yaml_documents import yaml_problem
-from ..common.files import COLLECTION
-from ..common.long_lines import joined, quoted
-from ..common.report.write import collection_version
-from .ansible_cfg import configured_paths
+from ....module_utils.messages import join_first, short_repr
+from ...common.cluster.yaml_documents import yaml_problem
+from ...common.files import COLLECTION
+from ...common.long_lines import joined, quoted
+from ...common.report.write import collection_version
+from ..ansible_cfg import configured_paths
+from ..junit import FILE_NAME as JUNIT_FILE
+from ..playbook.playbook_files import find_playbooks
+from ..settings import SETTINGS, find_settings
 from .export_secrets import secrets_problem
 from .job_variables import RENDER_COMMAND
-from .junit import FILE_NAME as JUNIT_FILE
-from .playbook_files import find_playbooks
-from .settings import SETTINGS, find_settings
 
 _TEMPLATES = COLLECTION / "playbooks/files"
 _SCENARIO = "nodenet"

@@ -12,12 +12,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ...module_utils.cluster.file import ClusterFileError
-from ...module_utils.cluster.lenient import mappings_among, value_at
-from ...module_utils.messages import first_names
-from ..common.cluster.sources import find_files, load_cluster
-from ..common.runtime.vault import is_encrypted
-from .export import name_of
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.lenient import mappings_among, value_at
+from ....module_utils.messages import first_names
+from ...common.cluster.sources import find_files, load_cluster
+from ...common.runtime.vault import is_encrypted
+from ..export import name_of
 
 
 def secrets_problem(top: Path, exports: Iterable[str]) -> str:

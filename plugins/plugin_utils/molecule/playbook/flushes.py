@@ -8,12 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 
-from ...module_utils.messages import first_names
-from .containers import Containers, on_each
-from .failure import Failure, StepFailed
-from .kept_proxy import Canaries
-from .review import changing_tasks
-from .settings import ScenarioError, Settings
+from ....module_utils.messages import first_names
+from ..containers import Containers, on_each
+from ..failure import Failure, StepFailed
+from ..kept_proxy import Canaries
+from ..review import changing_tasks
+from ..settings import ScenarioError, Settings
 
 _OWN_CHAINS = ("Let the firewall replace only its own rules: use iptables-restore --noflush with chains of its own, or "
                "a table of its own without nft flush ruleset")

@@ -12,14 +12,14 @@ from typing import Any, NamedTuple
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ...module_utils.cluster.input import with_inline_services
-from ...module_utils.netfilter.nftables.own_table import EGRESS_MODULE
-from ..common.variables.entry_lists import ENTRY_LISTS
-from ..common.variables.settings import CALICO_MODULES, EGRESS, KUBE_PROXY, prefix_of, role_variables
-from .export import Item, plain, value
-from .nodes import Node
+from ....module_utils.cluster.input import with_inline_services
+from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
+from ...common.variables.entry_lists import ENTRY_LISTS
+from ...common.variables.settings import CALICO_MODULES, EGRESS, KUBE_PROXY, prefix_of, role_variables
+from ..export import Item, plain, value
+from ..nodes import Node
+from ..variables import TASKS, UNLISTED, WITHOUT_EXPORT, InventoryHost, is_read
 from .play_record import PlayRecord
-from .variables import TASKS, UNLISTED, WITHOUT_EXPORT, InventoryHost, is_read
 
 _Options = Mapping[str, Any]
 

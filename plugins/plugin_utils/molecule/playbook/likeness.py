@@ -11,9 +11,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from .export import Export, value
-from .nodes import Node
-from .variables import TRAITS
+from ..export import Export, value
+from ..nodes import Node
+from ..variables import TRAITS
 
 #: Two hosts with two values do not show that each host has its own.
 _FEWEST_IDENTIFIED = 3

@@ -10,9 +10,9 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from ...module_utils.messages import printable
-from ..change.judge.accepted_names import AcceptedNames
-from ..common.report.traffic import read_traffic
+from ....module_utils.messages import printable
+from ...change.judge.accepted_names import AcceptedNames
+from ...common.report.traffic import read_traffic
 from .play_record import ModuleTask
 
 _WITHOUT_ROLE: Mapping[str, Any] = {"failed": [], "groups": [], "entries": [],

@@ -13,15 +13,15 @@ import hashlib
 import json
 from collections.abc import Callable, Mapping, Sequence
 
-from ..change.role.scenario_tasks import ONLY_LISTS
-from .checkout import Checkout
-from .containers import Containers
-from .failure import StepFailed
+from ...change.role.scenario_tasks import ONLY_LISTS
+from ..checkout import Checkout
+from ..containers import Containers
+from ..failure import StepFailed
+from ..plan import Plan
+from ..run_cache import RunCache
+from ..settings import ScenarioError
+from ..variables import TASKS, InventoryHost
 from .own_tasks import HostWriters, with_writers
-from .plan import Plan
-from .run_cache import RunCache
-from .settings import ScenarioError
-from .variables import TASKS, InventoryHost
 
 _Hosts = Mapping[str, InventoryHost]
 _MOST_RUNS = 4

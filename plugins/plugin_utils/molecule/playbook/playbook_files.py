@@ -14,8 +14,8 @@ from typing import Any
 
 import yaml
 
-from ...module_utils.agent.last_applied import MODULE_ORDER
-from ..common.variables.play_files import PlayFiles
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ...common.variables.play_files import PlayFiles
 
 _MODULES = "|".join(MODULE_ORDER)
 #: Matches the name of a role or a module that writes rules, in Python and in git.

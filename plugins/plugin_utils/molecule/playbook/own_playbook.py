@@ -17,13 +17,13 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.playbook import Playbook
 
-from ..common.runtime.private_names import ciphertext_of, inventory_of
-from ..common.runtime.templating import as_template, evaluate, with_variables
-from ..common.variables.play_files import FileText, PlayFiles
-from ..common.variables.references import References
-from ..common.variables.unknown_variables import without_used
+from ...common.runtime.private_names import ciphertext_of, inventory_of
+from ...common.runtime.templating import as_template, evaluate, with_variables
+from ...common.variables.play_files import FileText, PlayFiles
+from ...common.variables.references import References
+from ...common.variables.unknown_variables import without_used
+from ..variables import is_read
 from .playbook_files import files_of, needs_listing
-from .variables import is_read
 
 #: Ansible's own variables, and those of the connection.
 _OF_ANSIBLE = re.compile(r"ansible_.*|inventory_(hostname|hostname_short|file|dir)|groups|hostvars|vars|omit|"
