@@ -17,15 +17,13 @@ from ansible.plugins.action import ActionBase
 
 from ..module_utils.cluster.calico_locks import in_one_group
 from ..module_utils.cluster.corrections import correction_items
-from ..module_utils.cluster.fields import ObjectError, is_name
+from ..module_utils.cluster.fields import ObjectError
 from ..module_utils.cluster.file import ClusterFileError
-from ..module_utils.cluster.kept_fields import KEPT_FIELDS
 from ..module_utils.cluster.kinds import PROXY_KINDS, describe_missing, kinds_read, missing_kinds, with_markers
 from ..module_utils.cluster.listing import Listing
 from ..module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ..module_utils.cluster.reduce import has_calico, with_proxy_config
 from ..module_utils.felix.detect.sources import enables_floating_ips
-from ..module_utils.messages import short_repr
 from ..module_utils.pods.cluster_pods import ClusterPods
 from ..modules.cluster_snapshot import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
@@ -37,9 +35,9 @@ from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
 from ..plugin_utils.common.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
 from ..plugin_utils.common.cluster.reduce import compress, reduce_objects
 from ..plugin_utils.common.cluster.saved_pods import saved_cluster_pods
-from ..plugin_utils.common.cluster.selection import select, title
+from ..plugin_utils.common.cluster.selection import select
 from ..plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
-from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
+from ..plugin_utils.common.cluster.sources import check_objects, find_on_controller, load_cluster
 from ..plugin_utils.common.cluster.time_limit import TimeLimit
 from ..plugin_utils.common.files import file_errors, sha256_in_name
 from ..plugin_utils.common.terminal import escaping, show_warning
@@ -83,7 +81,7 @@ class ActionModule(ActionBase):
         folder = SnapshotFolder(options["dest"])
         listings: dict[str, Listing] = {}
         source, items = self._read(options, listings)
-        _check_objects(source, items)
+        check_objects(source, items)
         if not listings:
             for message in find_mistakes(items):
                 show_warning(f"{source}: {message}")
@@ -172,22 +170,6 @@ class ActionModule(ActionBase):
         for message in warnings:
             show_warning(message)
         return source, items
-
-
-def _check_objects(source: str, items: list[Any]) -> None:
-    """Check that objects have a kind, and that those of the kinds that modules read have valid names."""
-    for index, item in enumerate(items):
-        if not isinstance(item, dict) or not isinstance(item.get("kind"), str):
-            raise ClusterFileError(f"{source}: items[{index}] is not an object with a kind")
-        if item["kind"] not in KEPT_FIELDS:
-            continue
-        meta = item.get("metadata")
-        if not isinstance(meta, dict) or not isinstance(meta.get("name"), str):
-            raise ClusterFileError(f"{source}: items[{index}]: {title(item)} has no metadata.name")
-        for key in ("name", "namespace"):
-            if meta.get(key) and not is_name(meta[key]):
-                raise ClusterFileError(f"{source}: items[{index}]: {title(item)}: metadata.{key}: "
-                                       f"{short_repr(meta[key])} is not a valid {key} of a Kubernetes object")
 
 
 def _check_kinds(source: str, items: list[Any], services: list[str], guards: Guards) -> None:

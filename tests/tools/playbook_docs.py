@@ -22,8 +22,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.var
 
 TOP = Path(__file__).resolve().parents[2]
 #: In the order in which a user runs them.
-PLAYBOOKS = ("prepare", "plan", "apply", "verify", "explain", "collect", "merge_reports", "nftables_readiness",
-             "ipvs_cleanup", "rollback", "remove", "follow", "molecule_init", "demo")
+PLAYBOOKS = ("export", "prepare", "plan", "apply", "verify", "explain", "collect", "merge_reports",
+             "nftables_readiness", "ipvs_cleanup", "rollback", "remove", "follow", "molecule_init", "demo")
 _TABLE = "the table in docs/variable-index.md"
 #: Paths, files, names with an underscore or of the collection, and options of commands.
 _NAME = re.compile(r"(?<![\w./-])(?:(?:docs|roles)/[\w/-]+\.md(?:#[\w-]+)?|[\w-]+\.(?:yml|json|html|md|xml|tar\.gz)\b"

@@ -18,8 +18,9 @@ from ..files.terminal import skipped_note
 from ..messages import one_line, short_repr, without_keys
 from ..netfilter.kernel import shared_reads
 from ..stored.format import StateError
-from ..stored.formats import CLUSTER_SNAPSHOT
+from ..stored.formats import CLUSTER_EXPORT, CLUSTER_SNAPSHOT
 from .fields import typed_items
+from .heartbeats import restore_heartbeats
 from .kinds import markers_of_empty_list
 from .transcript import only_documents
 
@@ -115,7 +116,7 @@ def list_items(path: str, documents: Iterable[Any]) -> list[Any]:
     for part, deleted in _objects_and_lists(path, documents):
         if part["kind"].endswith("List"):
             try:
-                part = CLUSTER_SNAPSHOT.read(part, path)
+                part = CLUSTER_EXPORT.read(CLUSTER_SNAPSHOT.read(part, path), path)
             except StateError as error:
                 raise ClusterFileError(f"cluster: {error}") from None
             # Go writes an empty list as null.
@@ -125,6 +126,7 @@ def list_items(path: str, documents: Iterable[Any]) -> list[Any]:
             if not isinstance(part.get("items"), list):
                 raise ClusterFileError(f"cluster: {path}: {part['kind']} has no list of items")
             items = typed_items(part, part["items"])
+            restore_heartbeats(part, items)
             for item in items if watched else ():
                 watched.pop(object_identity(item), None)
             listed += items

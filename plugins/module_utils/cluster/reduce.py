@@ -37,7 +37,7 @@ def reduce_items(items: Iterable[Any]) -> list[Any]:
         kept = reduce_item(item) if isinstance(item, dict) and isinstance(item.get("kind"), str) else item
         if kept is not None:
             reduced.append(kept)
-    return sorted(reduced, key=_sort_key)
+    return sorted(reduced, key=sort_key)
 
 
 def reduce_item(item: dict[str, Any]) -> dict[str, Any] | None:
@@ -128,7 +128,8 @@ def _is_ignored_pod(item: dict[str, Any]) -> bool:
     return isinstance(annotations, dict) and not annotations.get(FLOATING_IPS_ANNOTATION)
 
 
-def _sort_key(item: Any) -> tuple[str, str, str]:
+def sort_key(item: Any) -> tuple[str, str, str]:
+    """Return kind, namespace and name."""
     if not isinstance(item, dict):
         return "", "", ""
     meta = mapping_in(item, "metadata")

@@ -88,7 +88,7 @@ def _reachable(folder: Path) -> dict[Path, set[Path]]:
 
 
 @pytest.mark.parametrize(("package", "layers"), [
-    ("", [("molecule", "preview", "diagnose"), ("change",), ("common",)]),
+    ("", [("export",), ("molecule", "preview", "diagnose"), ("change",), ("common",)]),
     ("change", [("role",), ("write",), ("look", "report"), ("pin",), ("records", "journal"), ("judge",)]),
     ("preview", [("",), ("proposal",), ("remarks",), ("controllers",), ("apply",), ("manifests",)]),
     ("diagnose/explain", [("",), ("path",), ("question",)])])

@@ -9,7 +9,7 @@ returns an empty list for some errors. This module reads page by page, and every
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 from typing import Any, NamedTuple
 
@@ -40,7 +40,7 @@ _UNKNOWN_IF_FORBIDDEN = {
 
 
 class ListExtras(NamedTuple):
-    """How a preview reads the cluster differently."""
+    """How a preview or an export reads the cluster differently."""
 
     #: The words before ``unknown without the Pods``.
     subject: str = "Floating IPs are enabled, but"
@@ -48,6 +48,8 @@ class ListExtras(NamedTuple):
     namespace: str = ""
     #: The kinds that keep their ``managedFields``.
     with_managers: Collection[str] = ()
+    #: More to list. Without the permission, these kinds get a warning.
+    further: Mapping[str, Resource] = {}
 
     def reducer_of(self, kind: str) -> Callable[[dict[str, Any]], Any]:
         """Return the function that selects what is kept of an object."""
@@ -57,7 +59,7 @@ class ListExtras(NamedTuple):
         """Return what to list for a kind."""
         if kind == "Pod" and self.namespace:
             return RESOURCES[kind]._replace(field_selector=f"metadata.namespace={self.namespace}")
-        return RESOURCES[kind]
+        return self.further.get(kind) or RESOURCES[kind]
 
 
 _USUAL = ListExtras()
@@ -78,13 +80,13 @@ class CalicoUnavailable(ClusterFileError):
 def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[str],
              listings: dict[str, Listing] | None = None, needs_pods: Callable[[list[Any]], bool] | None = None,
              total_timeout: int | None = None, limit: TimeLimit | None = None, extras: ListExtras = _USUAL,
-             **connection: Any) -> tuple[str, list[Any]]:
+             unserved: set[str] | None = None, **connection: Any) -> tuple[str, list[Any]]:
     """Return the URL of the API server and all objects of these kinds.
 
     ``connection`` has the options of kubernetes.core for the connection. A missing permission is an error for some
     kinds; for the others, a warning is added. ``listings`` receives each list. ``needs_pods`` tells from the other
     objects whether to read the Pods, too. ``limit``: if the caller reads more, and so has made it from the two
-    timeouts. Raises ``ClusterFileError``.
+    timeouts. ``unserved`` receives the kinds that the server does not know. Raises ``ClusterFileError``.
     """
     items: list[Any] = []
     forbidden: dict[str, str] = {}
@@ -93,20 +95,35 @@ def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[
     with connected(connection, limit) as new_transport, closing(new_transport()) as transport:
         server, pager = transport.server, Pager(transport, page_size, timeout)
         groups = CalicoGroups(pager)
-        for kind in dict.fromkeys([*kinds, "Pod"]):
-            if kind not in kinds and not (needs_pods and needs_pods(items)):
+        for kind in dict.fromkeys([*kinds, *extras.further, "Pod"]):
+            if kind not in (*kinds, *extras.further) and not (needs_pods and needs_pods(items)):
                 continue
             try:
                 listing = list_resource(server, pager, extras.resource_of(kind), extras.reducer_of(kind), groups)
                 items += listing.items
                 if listings is not None and listing.path:
                     listings[kind] = listing
+                elif unserved is not None:
+                    unserved.add(kind)
             except Forbidden as error:
                 forbidden[kind] = str(error)
             except CalicoUnavailable as error:
                 unavailable = str(error)
     warnings += filter(None, (unavailable, groups.doubt))
+    warnings += _of_forbidden(forbidden, kinds, items, extras)
+    return server, items
+
+
+def _of_forbidden(forbidden: Mapping[str, str], kinds: Sequence[str], items: list[Any],
+                  extras: ListExtras) -> list[str]:
+    """Return the warnings for the kinds that the user may not list. Raises ``ClusterFileError`` if rules need one."""
+    warnings = []
+    if further := dict.fromkeys(resource.paths[0].rpartition("/")[2] for kind, resource in extras.further.items()
+                                if kind in forbidden):
+        warnings.append(f"not read without the verb list for these resources of the API: {', '.join(further)}")
     for kind, message in forbidden.items():
+        if kind in extras.further:
+            continue
         unknown = _UNKNOWN_IF_FORBIDDEN.get(kind)
         resource = RESOURCES[kind].paths[0].rpartition("/")[2]
         fix = f"Allow the verb list for the resource {resource}"
@@ -118,7 +135,7 @@ def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[
             hint = f". If the cluster does not need {kind} objects, remove the kind from the option kinds"
             raise ClusterFileError(f"{message}. {fix}{hint if len(kinds) > 1 else ''}")
         warnings.append(f"{message}. So {unknown} is unknown. {fix}, or remove {kind} from the option kinds")
-    return server, items
+    return warnings
 
 
 def list_resource(server: str, pager: Pager, resource: Resource,

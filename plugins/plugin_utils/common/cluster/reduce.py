@@ -20,6 +20,7 @@ from ....module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
 from ....module_utils.cluster.kinds import kinds_read, with_markers
 from ....module_utils.cluster.mistakes import find_mistakes
 from ....module_utils.cluster.reduce import compress_items, is_proxy_config, proxy_config_text, reduce_items
+from ....module_utils.felix.options import PARAMETERS
 from ....module_utils.messages import one_line
 from ....module_utils.pods.cluster_pods import ClusterPods
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
@@ -70,6 +71,16 @@ def reduce_objects(items: list[Any]) -> list[Any]:
             if isinstance(text, str):
                 data[PROXY_CONFIG_KEY] = json.dumps(parse_yaml(text.encode())[0], sort_keys=True)
     return reduced
+
+
+def without_secrets(item: dict[str, Any]) -> dict[str, Any]:
+    """Return a reduced object without annotations that no module reads. Only one kind still has any."""
+    if item["kind"] != "FelixConfiguration":
+        return item
+    meta = item["metadata"]
+    return {**item, "metadata": {**meta, "annotations": {
+        key: value for key, value in (meta.get("annotations") or {}).items()
+        if key.rpartition("/")[2].lower() in PARAMETERS}}}
 
 
 def proxy_configuration(config_map: dict[str, Any]) -> dict[str, Any] | None:

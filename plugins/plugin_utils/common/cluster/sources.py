@@ -15,14 +15,15 @@ from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.cluster.calico_locks import in_one_group
+from ....module_utils.cluster.fields import is_name
 from ....module_utils.cluster.file import ClusterFileError, decompress, list_items, object_identity, read_file
-from ....module_utils.cluster.kept_fields import MARKER_KIND
+from ....module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ....module_utils.cluster.listing import RESOURCES
 from ....module_utils.cluster.mistakes import kind_instead_of, meant_kind, mistyped_kinds
 from ....module_utils.cluster.reduce import reduce_items, with_proxy_config
 from ....module_utils.cluster.unused_input import WARNED_KINDS
 from ....module_utils.files.content import InputError, check_not_redacted
-from ....module_utils.messages import join_first
+from ....module_utils.messages import join_first, short_repr
 from ..bundles.contents import Member, files_below, has_members, members_of
 from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
 from ..runtime.private_names import find_file, loader_of
@@ -87,6 +88,22 @@ def load_cluster(paths: Sequence[str], warn: Callable[[str], None] | None = None
 def objects_in(members: Sequence[Member], warnings: list[str]) -> list[Any]:
     """Return the objects in the files of a directory or an archive. Raises ``ClusterFileError``."""
     return list(_merge(_of_members(members, warnings)))
+
+
+def check_objects(source: str, items: list[Any]) -> None:
+    """Check that objects have a kind, and that those of the kinds that modules read have valid names."""
+    for index, item in enumerate(items):
+        if not isinstance(item, dict) or not isinstance(item.get("kind"), str):
+            raise ClusterFileError(f"{source}: items[{index}] is not an object with a kind")
+        if item["kind"] not in KEPT_FIELDS:
+            continue
+        meta = item.get("metadata")
+        if not isinstance(meta, dict) or not isinstance(meta.get("name"), str):
+            raise ClusterFileError(f"{source}: items[{index}]: {title(item)} has no metadata.name")
+        for key in ("name", "namespace"):
+            if meta.get(key) and not is_name(meta[key]):
+                raise ClusterFileError(f"{source}: items[{index}]: {title(item)}: metadata.{key}: "
+                                       f"{short_repr(meta[key])} is not a valid {key} of a Kubernetes object")
 
 
 def find_files(paths: Iterable[str]) -> list[str]:

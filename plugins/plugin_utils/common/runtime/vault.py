@@ -11,7 +11,7 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleError
-from ansible.parsing.vault import AnsibleVaultFormatError, VaultLib
+from ansible.parsing.vault import AnsibleVaultFormatError, VaultLib, parse_vaulttext_envelope
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.files import limits
@@ -43,6 +43,15 @@ def decrypted(file: InputFile) -> InputFile:
 def decrypted_path(path: str) -> str:
     """Return the path at which the content of a file can be read. Raises ``ClusterFileError``."""
     return decrypted(InputFile(path, path)).path
+
+
+def encrypted_like(path: str, content: bytes) -> bytes:
+    """Return content that is encrypted with the password and the vault ID of a file that this run can decrypt."""
+    with open(path, "rb") as file:
+        data = file.read()
+    secret = _vault.decrypt_and_get_vault_id(data)[2]
+    encrypted: bytes = _vault.encrypt(content, secret, parse_vaulttext_envelope(data)[3])
+    return encrypted
 
 
 def _is_encrypted(path: str) -> bool:

@@ -110,11 +110,14 @@ VARIABLES: dict[str, PlaybookVariable] = {
         computed_default="true in a workflow of AWX, otherwise false", harmless=_SELECTS_HOSTS, may_be_empty=True),
 
     # The cluster.
-    "nodenet_cluster_file": PlaybookVariable("paths", _READ_CLUSTER, {
+    "nodenet_cluster_file": PlaybookVariable("paths", f"{_READ_CLUSTER} export", {
         "plan": "path of a file on the controller with the cluster's objects (JSON or YAML, also with gzip), of a "
-                "directory with such files, or several paths with commas between them"}, harmless=_GIVES_OBJECTS),
-    "nodenet_cluster_api": PlaybookVariable("dict", f"{_READ_CLUSTER} follow", {
-        "plan": "read the objects from the Kubernetes API instead. Options such as kubeconfig and context"},
+                "directory with such files, or several paths with commas between them",
+        "export": "reduce these files instead of reading the API. It counts only as an extra variable"},
+        harmless=_GIVES_OBJECTS),
+    "nodenet_cluster_api": PlaybookVariable("dict", f"{_READ_CLUSTER} follow export", {
+        "plan": "read the objects from the Kubernetes API instead. Options such as kubeconfig and context",
+        "export": "options such as kubeconfig and context. Without it, those of the inventory's nodes count"},
         harmless=_GIVES_OBJECTS, is_secret=True),
     "nodenet_cluster_objects": PlaybookVariable("list", _READ_CLUSTER, {
         "plan": "use this list of objects instead. Without these three variables, the source is that of the inventory "
@@ -260,6 +263,8 @@ VARIABLES: dict[str, PlaybookVariable] = {
         computed_default=".nodenet in the directory of the inventory", harmless="it only says where files are kept"),
     "nodenet_archive": PlaybookVariable("path", "collect", {"collect": "the path of the archive"},
                                         computed_default="collected.tar.gz in nodenet_dir"),
+    "nodenet_export_file": PlaybookVariable("path", "export", {
+        "export": "the file to write. It can be the one in nodenet_cluster_file"}, "cluster.json"),
     "nodenet_reports": PlaybookVariable("paths", "merge_reports", {
         "merge_reports": "paths of verify.json files to merge, too"}),
     "nodenet_rollback_run": PlaybookVariable("str", "rollback", {

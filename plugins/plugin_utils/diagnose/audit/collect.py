@@ -19,10 +19,11 @@ from ....module_utils.cluster.file import object_identity
 from ....module_utils.cluster.kept_fields import MARKER_KIND
 from ....module_utils.cluster.reduce import compress_items
 from ....module_utils.node_state.saved_names import COLLECTED
+from ...common.cluster.reduce import without_secrets
 from ...common.cluster.workload_fields import kind_of, reduce_workload
 from ...common.files import file_errors, make_report_folder, write_private
 from ...common.report.results import results_folder
-from .collected import Collected, without_secrets
+from .collected import Collected
 
 
 def keep_node(host: str, node: str, collected: Collected) -> None:

@@ -18,12 +18,12 @@ from ....module_utils.audit.changes import Changes, LogEntry, entries_from_json
 from ....module_utils.audit.comparison import Comparison
 from ....module_utils.audit.expected.records import ExpectationOrder
 from ....module_utils.commands.node_audit import audit_with_expectations
-from ....module_utils.felix.options import PARAMETERS
 from ....module_utils.files.content import InputFile
 from ....module_utils.node_state.from_capture import CapturedState
 from ....module_utils.node_state.parts.host import earlier_runs_fact
 from ....module_utils.stored.formats import COLLECTED_NODE
 from ...common.bundles.states import collected_fields
+from ...common.cluster.reduce import without_secrets
 
 #: Options of earlier runs that can contain whole objects. An audit inherits none of them.
 _INPUTS = ("services", "endpoint_slices", "objects", "pools", "hosts", "bgp_configuration")
@@ -75,16 +75,6 @@ def services_digest(objects: Iterable[Any]) -> str:
     """Return a hash of the Services and EndpointSlices among reduced objects."""
     return hashlib.sha256(json.dumps([one for one in objects if one["kind"] in ("Service", "EndpointSlice")],
                                      sort_keys=True).encode()).hexdigest()
-
-
-def without_secrets(item: dict[str, Any]) -> dict[str, Any]:
-    """Return a reduced object without annotations that no module reads. Only one kind still has any."""
-    if item["kind"] != "FelixConfiguration":
-        return item
-    meta = item["metadata"]
-    return {**item, "metadata": {**meta, "annotations": {
-        key: value for key, value in (meta.get("annotations") or {}).items()
-        if key.rpartition("/")[2].lower() in PARAMETERS}}}
 
 
 def _without_inputs(state: dict[str, Any]) -> dict[str, Any]:

@@ -20,6 +20,8 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _CALICO_METADATA = "projectcalico.org/metadata"
 #: Helm sets it on each object of a release.
 _HELM_RELEASE = "meta.helm.sh/release-name"
+#: In ``managedFields``, their names tell which tool an owner is.
+TOOL_ANNOTATIONS = (LAST_APPLIED, _HELM_RELEASE)
 #: Owning one of these mappings does not mean owning its keys.
 _SHARED_MAPPINGS = ("metadata", "labels", "annotations", "spec", "data")
 
@@ -87,7 +89,7 @@ def fields_of_others(manifest: Manifest, live: ApiObject) -> list[ApiObject]:
 def _owners_by_tool(manifest: Manifest, owners: list[_Owner]) -> dict[Tool, _Owner | None]:
     updaters = [owner for owner in owners if not owner.is_server_side]
     kubectl, helm = (next((owner for owner in updaters if annotation in owner.annotations), None)
-                     for annotation in (LAST_APPLIED, _HELM_RELEASE))
+                     for annotation in TOOL_ANNOTATIONS)
     closest = _closest(owners, manifest.body)
     # Controllers create objects of the other kinds, so their closest owner need not come from a manifest.
     if helm is None and manifest.key.kind == "Service" and closest in updaters and closest is not kubectl:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.kept_fields import KEPT_FIELDS
 from ....module_utils.cluster.lenient import mappings_among
 from ....module_utils.messages import first_names
 from ...change.judge.remarks import Remark, RemarkLevel
@@ -20,6 +21,7 @@ from ..apply.tools import Tool
 from ..apply.traffic import ServiceFrontends
 from ..controllers.slice_controller import EXPORT_PODS
 from ..manifests.manifests import Manifests, read_manifests
+from ..manifests.objects import annotations_of, key_of
 from ..manifests.sources import namespace_remarks
 from ..manifests.store import ObjectStore, slices_by_service
 from .earlier import EarlierState, earlier_state
@@ -39,6 +41,8 @@ def propose(items: list[Any], manifests: Manifests, tools: Sequence[Tool] = tupl
     ``is_current``: the objects come from the API. If they differ from the base, that is drift, and the worse result
     counts. Otherwise they are an export that can be out of date.
     """
+    if not is_current:
+        items = _with_annotations_of_base(items, manifests)
     earlier = earlier_state(items, manifests, is_current)
     proposal = apply_manifests(items, manifests, tools) if is_current else _of_export(items, earlier, manifests, tools)
     if is_current and earlier.applied:
@@ -46,6 +50,19 @@ def propose(items: list[Any], manifests: Manifests, tools: Sequence[Tool] = tupl
     if manifests.assumes_namespace:
         proposal.remarks.extend(namespace_remarks(manifests, ObjectStore(items)))
     return proposal
+
+
+def _with_annotations_of_base(items: list[Any], manifests: Manifests) -> list[Any]:
+    """Give Services and Nodes the annotations that an export leaves out, so that their changes can be seen."""
+    left_out = {manifest.key: {name: text for name, text in annotations_of(manifest.base).items()
+                               if name not in KEPT_FIELDS[manifest.key.kind]["metadata"]["annotations"]}
+                for manifest in manifests.applied if manifest.key.kind in ("Service", "Node")}
+    completed = []
+    for item in items:
+        if (key := key_of(item)) and left_out.get(key):
+            item = {**item, "metadata": {**item["metadata"], "annotations": {**left_out[key], **annotations_of(item)}}}
+        completed.append(item)
+    return completed
 
 
 def _of_export(items: list[Any], earlier: EarlierState, manifests: Manifests, tools: Sequence[Tool]) -> Proposal:

@@ -24,6 +24,8 @@ from ..manifests.objects import ApiObject, spec_of
 from .field_changes import FieldChange, describe_fields, field_changes
 from .harmless import EVALUATED_FIELDS, is_harmless_field
 
+#: An export has neither environments nor probes, so it has this key in the container instead.
+STARTS_BIRD = "startsBird"
 #: A field with this value is like a missing one.
 _POOL_DEFAULTS = {
     "spec.vxlanMode": "Never", "spec.ipipMode": "Never", "spec.nodeSelector": "all()", "spec.disabled": False,
@@ -129,9 +131,8 @@ class CalicoChanges:
         Neither the setting for the mesh nor the cluster type bgp shows that: clusters with only VXLAN have them, too.
         """
         containers = [container for pod in mappings_among(list(self._before)) if pod.get("kind") == "Pod"
-                      for container in mappings_among(spec_of(pod).get("containers"))
-                      if container.get("name") == "calico-node"]
-        if any(map(_starts_bird, containers)):
+                      for container in mappings_among(spec_of(pod).get("containers"))]
+        if any(map(starts_bird, containers)):
             return True
         if _CLUSTER_ROUTES in _default_spec(self._before, "FelixConfiguration"):
             return False
@@ -207,8 +208,12 @@ def _default_spec(items: Sequence[Any], kind: str) -> ApiObject:
                  if value_at(item, "metadata", "name") == "default"), {})
 
 
-def _starts_bird(container: ApiObject) -> bool:
-    """Return whether a container of calico-node has BIRD as its backend, or in its probe."""
+def starts_bird(container: ApiObject) -> bool:
+    """Return whether a container is that of calico-node, and has BIRD as its backend, or in its probe."""
+    if container.get("name") != "calico-node":
+        return False
+    if container.get(STARTS_BIRD) is True:
+        return True
     command = value_at(container, "readinessProbe", "exec", "command")
     return {"name": "CALICO_NETWORKING_BACKEND", "value": "bird"} in mappings_among(container.get("env")) or (
         isinstance(command, list) and "-bird-ready" in command)
