@@ -176,7 +176,7 @@ def _check_kinds(source: str, items: list[Any], services: list[str], guards: Gua
     """Check that services would work on the nodes. ``services``: those that ``select`` has left."""
     missing = missing_kinds(items, PROXY_KINDS)
     if "Service" in missing or "EndpointSlice" in missing:
-        guards.refuse(describe_missing(source, missing, items),
+        guards.refuse(describe_missing(source, missing),
                       "Without them, no service would work on the nodes. If you want that, set allow_empty: true")
     elif not services:
         guards.refuse("select: no Service is left", "This snapshot would remove all services from the nodes. If you "

@@ -74,7 +74,7 @@ def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[R
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
-    reasons = [*([describe_missing("the input", kinds, objects or ())] if kinds else ()),
+    reasons = [*([describe_missing("the input", kinds)] if kinds else ()),
                *filter(None, [] if mode_of_rules(node).table else [
                    _skipped_listing(node, PROXY_CHAINS) or _lacking_rules(node, NEEDED_TABLES),
                    _undecoded_rules(node)])]

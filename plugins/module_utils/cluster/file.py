@@ -21,10 +21,10 @@ from ..stored.format import StateError
 from ..stored.formats import CLUSTER_EXPORT, CLUSTER_SNAPSHOT
 from .fields import typed_items
 from .heartbeats import restore_heartbeats
-from .kinds import markers_of_empty_list
+from .kinds import EXPORT_COMMAND, markers_of_empty_list
 from .transcript import only_documents
 
-EXPORT_ADVICE = "Export it again: kubectl get nodes,services,endpointslices -A -o json > cluster.json"
+EXPORT_ADVICE = f"Export it again: {EXPORT_COMMAND}"
 #: The table that ``kubectl get`` prints by default.
 _is_table = re.compile(rb"\s*(?:NAMESPACE +)?NAME +[A-Z]").match
 _is_blank = re.compile(rb"\s*\Z").match

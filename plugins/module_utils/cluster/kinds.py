@@ -15,7 +15,6 @@ from typing import Any
 from ..netfilter.errors import NetfilterError
 from .kept_fields import MARKER_KIND
 from .lenient import mappings_among
-from .reduce import has_calico
 
 #: The kinds that kube-proxy reads. Every cluster has objects of all of them.
 PROXY_KINDS = ("Node", "Service", "EndpointSlice")
@@ -28,6 +27,7 @@ FROM_EMPTY_LIST = "fromEmptyList"
 #: The marker for objects whose Pods the API has listed just now.
 ALL_PODS = {"kind": MARKER_KIND, "metadata": {"name": "Pod"}, "hasAll": True}
 _MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer")
+EXPORT_COMMAND = "ansible-playbook -i localhost, metal.nodenet.export"
 ALLOW_EMPTY = "Set allow_empty: true if you want that"
 
 
@@ -82,14 +82,10 @@ def without_markers(items: Iterable[Any]) -> list[Any]:
     return [item for item in items if not isinstance(item, dict) or item.get("kind") != MARKER_KIND]
 
 
-def describe_missing(source: str, missing: Sequence[str], items: Iterable[Any] = ()) -> str:
+def describe_missing(source: str, missing: Sequence[str]) -> str:
     """Return sentences that name the missing kinds, and the command that exports the objects for all modules."""
-    workloads = [kind for kind in missing if kind in WORKLOAD_KINDS]
-    needs_calico = workloads or has_calico(items) or any(kind in CALICO_KINDS for kind in missing)
-    resources = ",".join(f"{kind.lower()}s" for kind in (*PROXY_KINDS, *(CALICO_KINDS if needs_calico else ()),
-                                                         *workloads))
-    text = f"{source} contains no {' and no '.join(missing)}. To export all objects: kubectl get {resources} -A -o yaml"
-    if workloads:
+    text = f"{source} contains no {' and no '.join(missing)}. To export all objects: {EXPORT_COMMAND}"
+    if workloads := [kind for kind in missing if kind in WORKLOAD_KINDS]:
         text += (f". If the API is the source, its option kinds must contain {workloads[0]}, and its user needs the "
                  f"verb list for the resource {workloads[0].lower()}s")
     return text

@@ -28,5 +28,5 @@ def with_checked_kinds(module: ModuleDefinition[_Params], found: Detection[_Para
     read = kinds_read(objects)
     unread = [kind for kind in module.needed_kinds(found, read, context) if kind not in read]
     if unread:
-        return replace(found, not_compared=describe_missing("the input", unread, objects))
+        return replace(found, not_compared=describe_missing("the input", unread))
     return replace(found, params=replace(params, allow_empty=True)) if module.refuses_empty else found

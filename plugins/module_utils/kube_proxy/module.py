@@ -204,7 +204,7 @@ def _check_kinds(objects: Sequence[Any], source: ClusterFile | None, allow_empty
     """Return warnings about kinds without objects. Raise an error if no service would work without them."""
     missing = missing_kinds(objects, PROXY_KINDS)
     lacks_services = "Service" in missing or (source is not None and "EndpointSlice" in missing)
-    text = describe_missing(f"cluster: {source.path}", missing, objects) if source else "services: no Service found"
+    text = describe_missing(f"cluster: {source.path}", missing) if source else "services: no Service found"
     if lacks_services and not allow_empty:
         raise MissingKindError(text, "Without them, no service would work on this node")
     if source and missing == ["Node"]:

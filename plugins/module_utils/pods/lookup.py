@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from functools import cached_property, partial
 from typing import Any
 
-from ..cluster.kinds import MissingKindError
+from ..cluster.kinds import EXPORT_COMMAND, MissingKindError
 from ..messages import first_names
 from ..netfilter.kernel.interfaces import local_addresses
 from ..node_state.part import Part
@@ -126,7 +126,7 @@ def unknown_pods(place: str, cluster: str | None, question: str) -> MissingKindE
     source = f"cluster: {cluster} does not show" if cluster else "without cluster, nothing shows"
     return MissingKindError(
         f"{place}: the node has no names of pods in {LOG_FOLDER}, and {source} {question}",
-        "Export the Pods, too: kubectl get pods -A -o yaml",
+        f"Export the Pods, too: {EXPORT_COMMAND}",
         "If the API is the source, its option kinds must contain Pod, and its user needs the verb list for pods")
 
 

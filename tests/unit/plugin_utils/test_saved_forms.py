@@ -71,7 +71,7 @@ def test_a_transcript_of_several_commands_and_empty_lists(tmp_path, dump):
 
 @pytest.mark.parametrize(("text", "message"), [
     ("kind: List\nitems: []\nError from server (Forbidden): services\n", "at line 3: kubectl has failed: Error from"),
-    ("apiVersion: v1\nitems:\n- kind: Service\n", "or it is cut off. Export it again: kubectl get"),
+    ("apiVersion: v1\nitems:\n- kind: Service\n", "or it is cut off. Export it again: ansible-playbook"),
     ('$ kubectl\n{"kind": "ServiceList",\n"items": [', "line 3 column 11"),
     ('{"kind": "NodeList", "items": []}\n==== START logs for container a ====\n', "line 2: this log has no end"),
     ("kind: Service\na: " + "[" * 300 + "]" * 300, "more than 200 levels"),

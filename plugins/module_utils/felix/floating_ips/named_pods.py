@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from ...cluster.fields import is_name
 from ...cluster.input import node_name_of
-from ...cluster.kinds import MissingKindError, follows_pod
+from ...cluster.kinds import EXPORT_COMMAND, MissingKindError, follows_pod
 from ...cluster.lenient import mappings_among, value_at
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.own_table import FLOATING_IP_MODULE
@@ -208,7 +208,7 @@ class LeavingRules:
                 f"{mapping.place}: endpoint: {mapping.pod!r}: the floating IP {mapping.external.text} leads to a pod "
                 f"at {old}, which this node still has, but no Pod of the cluster's objects has that address",
                 "So the export is partial or old, and the rule stays",
-                "Export all Pods again, without a selector: kubectl get pods -A -o yaml", disproves_cluster=True)
+                f"Export all Pods again: {EXPORT_COMMAND}", disproves_cluster=True)
 
 
 def _last_names(earlier: EarlierRuns) -> dict[str, str]:

@@ -11,6 +11,7 @@ from typing import Any
 
 from ....module_utils.cluster.fields import KubernetesObject
 from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.kinds import EXPORT_COMMAND
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.netfilter.rules.addresses import parse_address
 
@@ -32,8 +33,8 @@ def describe_nodes(source: str, items: Iterable[Any]) -> list[dict[str, Any]]:
             if nodes.setdefault(item.name, node) != node:
                 raise item.error("metadata.name", item.name, "appears twice, with different content")
     if not nodes:
-        raise ClusterFileError(f"{source} contains no Node. The inventory needs the Node objects of the cluster, as "
-                               "kubectl get nodes -o yaml prints them")
+        raise ClusterFileError(f"{source} contains no Node. The inventory needs the Node objects of the cluster. To "
+                               f"export them: {EXPORT_COMMAND}")
     return [nodes[name] for name in sorted(nodes)]
 
 

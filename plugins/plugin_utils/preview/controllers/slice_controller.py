@@ -10,6 +10,7 @@ from functools import cached_property
 from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.kinds import EXPORT_COMMAND
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.pods.cluster_pods import ClusterPods
 from ...common.cluster.object_key import ObjectKey
@@ -28,8 +29,8 @@ from .endpoints import (
 from .hints import AUTOMATIC, is_ready, observed_hint_mode
 from .pod_index import PodIndex
 
-EXPORT_PODS = ("Export the objects with all Pods: kubectl get nodes,services,endpointslices,pods -A -o json. If the "
-               "API is the source, its user needs the verb list for the resource pods")
+EXPORT_PODS = (f"Export the objects with all Pods: {EXPORT_COMMAND}. The user of the API needs the verb "
+               "list for the resource pods")
 _Texts = tuple[str, ...]
 
 

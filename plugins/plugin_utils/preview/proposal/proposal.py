@@ -11,6 +11,7 @@ from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.kept_fields import KEPT_FIELDS
+from ....module_utils.cluster.kinds import EXPORT_COMMAND
 from ....module_utils.cluster.lenient import mappings_among
 from ....module_utils.messages import first_names
 from ...change.judge.remarks import Remark, RemarkLevel
@@ -29,7 +30,7 @@ from .proposer import ChangeAction, Proposal, ProposedChange, apply_manifests
 
 __all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose", "read_manifests"]
 
-_RENEW = "To renew the export, run: kubectl get nodes,services,endpointslices,pods -A -o yaml --show-managed-fields"
+_RENEW = f"To renew the export, run: {EXPORT_COMMAND}"
 _DRIFT = "the cluster differs from the base"
 _Losses = Mapping[ObjectKey, frozenset[str]]
 

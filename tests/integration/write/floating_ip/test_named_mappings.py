@@ -72,7 +72,7 @@ def test_a_pod_that_has_left_the_node_is_no_loss(run, objects, pods, warns):
 def test_an_unknown_pod_keeps_its_rule(run, objects):
     run([POD])
     result = run(objects)
-    assert result["pods"] == [OLD] and "kubectl get pods -A" in result["msg"]
+    assert result["pods"] == [OLD] and "metal.nodenet.export" in result["msg"]
 
 
 @contextmanager
@@ -111,7 +111,7 @@ def test_no_export_takes_the_floating_ip_from_a_running_pod_and_no_complete_one_
                                           for field, value in (("namespace", "voip"), ("name", "imap-0")))]
         for objects in partial if event == "stays" else ():
             result = run(objects)
-            assert result["pods"] == [addresses[0]] and "kubectl get pods -A" in result["msg"], objects
+            assert result["pods"] == [addresses[0]] and "metal.nodenet.export" in result["msg"], objects
         result = run([*others, *now], refuse=["losses"])
     assert not result.get("failed"), result["msg"]
     assert result["pods"] == {"stays": [addresses[0]], "moves": [addresses[2]]}.get(event, [])

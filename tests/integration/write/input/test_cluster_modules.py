@@ -76,10 +76,10 @@ def test_the_option_pools_adds_to_pools_in_the_file(nft_node: Node, tmp_path: Pa
 
 def test_a_file_without_pools_is_refused(nft_node: Node, tmp_path: Path) -> None:
     path = cluster(tmp_path, [service()])
-    command = "nodes,services,endpointslices,ippools,bgpconfigurations,felixconfigurations,clusterinformations"
+    command = "ansible-playbook -i localhost, metal.nodenet.export"
     assert nft_node.module(module=service_loop_block, cidrs=["10.96.0.0/12"])["changed"]
     for module, kinds in ((calico_masq, "IPPool"), (service_loop_block, "BGPConfiguration")):
-        assert (f"cluster: {path} contains no {kinds}. To export all objects: kubectl get {command} -A -o yaml. This "
+        assert (f"cluster: {path} contains no {kinds}. To export all objects: {command}. This "
                 "run would ") in nft_node.module(module=module, cluster=path)["msg"]
     assert nft_node.module(module=calico_masq, state="rendered", cluster=path, allow_empty=True)["changed"] is False
 

@@ -68,7 +68,7 @@ def test_groups(fields: dict[str, Any], expected: list[str]) -> None:
 
 
 @pytest.mark.parametrize(("items", "error", "message"), [
-    ([service("web")], ClusterFileError, "test contains no Node.*kubectl get nodes"),
+    ([service("web")], ClusterFileError, "test contains no Node.*metal.nodenet.export"),
     ([kubernetes_node("a b")], ObjectError, r"Node: metadata\.name: 'a b' is not a valid name"),
     ([kubernetes_node("a"), kubernetes_node("a", version="v1.30.0")], ObjectError, "Node a: .* appears twice, with"),
     ([kubernetes_node("a", labels={"x": 1})], ObjectError, r"Node a: metadata\.labels\[x\]: 1 is not a string"),

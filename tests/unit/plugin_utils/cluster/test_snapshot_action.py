@@ -55,9 +55,9 @@ REFUSED = {
     "truncated": (listed(*services(3))[:-30], "is not valid JSON"),
     "truncated gzip": (gzip.compress(listed(*services(3)))[:-20], "cannot be read"),
     "invalid JSON": (b'{"kind": "List", "items": [}', "is not valid JSON"),
-    "empty list": (listed(), "contains no Node and no Service and no EndpointSlice. To export all objects: kubectl get "
-                             "nodes,services,endpointslices -A -o yaml"),
-    "services only": (listed(*services(3)), "contains no Node and no EndpointSlice. To export all objects: kubectl"),
+    "empty list": (listed(), "contains no Node and no Service and no EndpointSlice. To export all objects: "
+                             "ansible-playbook -i localhost, metal.nodenet.export"),
+    "services only": (listed(*services(3)), "contains no Node and no EndpointSlice. To export all objects: ansible"),
     "a table": (b"NAME   TYPE        CLUSTER-IP   PORT(S)   AGE\nweb    ClusterIP   10.96.0.1    80/TCP    5d\n",
                 "is a table, as kubectl get prints it by default. Add -o yaml"),
     "no service left": (listed(endpoint_slice("10.0.0.1")), "allow_empty"),

@@ -47,7 +47,8 @@ def test_an_application_that_only_the_base_has_can_be_lost(tmp_path, head):
 def test_the_first_note_has_the_number_of_objects_and_the_command(tmp_path):
     proposal = compared(tmp_path, export(*SHOP), [*SHOP, *CART], [*SHOP, CART[1]])
     assert proposal.notes[0].startswith("The export lacks 2 objects of the base")
-    assert "Service default/cart, Deployment default/cart" in proposal.notes[0] and "kubectl get" in proposal.notes[0]
+    assert "Service default/cart, Deployment default/cart" in proposal.notes[0]
+    assert "metal.nodenet.export" in proposal.notes[0]
     assert len(endpoints(proposal.before, "cart")) == 2
     assert named(proposal.before, "cart")["spec"]["clusterIP"] in proposal.placeholders
 

@@ -145,5 +145,5 @@ def test_missing_pods_are_an_error(preview, cluster, is_snapshot):
     items = [item for item in cluster if item["kind"] != "Pod"]
     if is_snapshot:
         items = with_markers(reduce_items(cluster), kinds_read(cluster))
-    with pytest.raises(ClusterFileError, match="kubectl get nodes,services,endpointslices,pods"):
+    with pytest.raises(ClusterFileError, match="with all Pods: .* metal.nodenet.export"):
         preview(items, shop(selector={"app": "next"}))

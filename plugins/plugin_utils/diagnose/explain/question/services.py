@@ -53,7 +53,7 @@ def to_service(lookup: Lookup, service: ProxyObject, asked: ServicePort | None =
               if (item.namespace, item.labels.get(SERVICE_LABEL)) == (service.namespace, service.name)]
     knows_endpoints = "EndpointSlice" in kinds_read(lookup.items)
     if not knows_endpoints:
-        lookup.notes.append(describe_missing("The input", ["EndpointSlice"], lookup.items))
+        lookup.notes.append(describe_missing("The input", ["EndpointSlice"]))
     if spec.get("clusterIP") == "None":
         return _to_headless(lookup, service, slices if knows_endpoints else None)
     cluster = read_newest([service.raw, *slices])
