@@ -7,6 +7,5 @@ kubeconfig: ~/.kube/config
 # context: production
 
 # To read the cluster from a file instead, replace the lines above by this one, and save its objects:
-#   kubectl get nodes,services,endpointslices -A -o yaml >cluster.yml
-# With Calico, also ippools,bgpconfigurations,felixconfigurations,clusterinformations
-# cluster: cluster.yml
+#   ansible-playbook -i localhost, metal.nodenet.export
+# cluster: cluster.json

@@ -5,10 +5,9 @@
 #   ansible-playbook -i inventory.yml metal.nodenet.plan
 nodes:
   vars:
-    # kubectl get nodes,services,endpointslices,ippools,bgpconfigurations,felixconfigurations,clusterinformations,pods \
-    #   -A -o yaml >cluster.yml
-    # The role node and all playbooks read this file.
-    node_cluster: cluster.yml
+    # The role node and all playbooks read this file. To write it:
+    #   ansible-playbook -i localhost, metal.nodenet.export
+    node_cluster: cluster.json
     # Refuse an export that has no Services.
     nodenet_allow_empty: false
     # To read the cluster from its API instead, replace node_cluster by:

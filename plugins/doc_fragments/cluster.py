@@ -13,8 +13,8 @@ class ModuleDocFragment:
 options:
   cluster:
     description:
-      - Files on the controller with the objects of the cluster, as C(kubectl get KINDS -A -o json) prints them.
-        C(docs/input.md) lists the kinds.
+      - Files on the controller with the objects of the cluster, as the playbook C(metal.nodenet.export) writes them.
+        See C(docs/input.md).
     type: list
     elements: path
   remote_src:

@@ -40,8 +40,8 @@ options:
     choices: [metal.nodenet.cluster]
   cluster:
     description:
-      - Paths of files, directories and archives with the objects of the cluster, such as the output of
-        C(kubectl get nodes,services,endpointslices -A -o yaml). O(metal.nodenet.kube_nat_chains#module:cluster)
+      - Paths of files, directories and archives with the objects of the cluster, such as the file of
+        the playbook C(metal.nodenet.export). O(metal.nodenet.kube_nat_chains#module:cluster)
         describes the formats.
       - Relative paths start at the directory of the source file. The same applies to O(kubeconfig).
       - Cannot be used together with O(kubeconfig) and O(context).

@@ -25,8 +25,8 @@ extends_documentation_fragment:
 options:
   file:
     description:
-      - Paths of files and directories on the controller with the objects of the cluster, such as the output of
-        C(kubectl get nodes,services,endpointslices -A -o json). O(metal.nodenet.kube_nat_chains#module:cluster)
+      - Paths of files and directories on the controller with the objects of the cluster, such as the file of
+        the playbook C(metal.nodenet.export). O(metal.nodenet.kube_nat_chains#module:cluster)
         describes the formats. Duplicate keys are an error.
       - Use one of O(file), O(objects) and O(api).
     type: list

@@ -35,6 +35,8 @@ from support.packets.traffic import Reply, request, run_server
 from support.samples.builders import endpoint_slice, service
 
 EXPORT, REVIEW, WRITE, UNDO = (command.strip().splitlines()[-1] for command in readme.COMMANDS)
+#: For the mistakes that only an export by hand can have.
+KUBECTL_EXPORT = "kubectl get nodes,services,endpointslices -A -o json > cluster.json"
 AGENT = "python3 /var/lib/nodenet/agent/nodenet.pyz"
 FOLLOW = "ansible-playbook -i inventory.yml metal.nodenet.follow"
 _JOURNAL = """[Unit]

@@ -104,6 +104,7 @@ def test_the_pages_on_saved_files(lab):
     assert "3 nodes: 3 ok" in collected and "3 nodes: 3 ok" in saved
     run_line(lab, encrypt).ok()
     assert (lab.home / "cluster.json").read_text().startswith("$ANSIBLE_VAULT")
+    assert "is unchanged" in run_line(lab, f"{export} --ask-vault-pass").ok().stdout
     assert "3 nodes: " in run_line(lab, plan).ok().stdout
 
 

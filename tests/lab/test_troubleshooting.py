@@ -18,7 +18,7 @@ from lab.example import SITE
 from lab.network import OUTSIDE, node_address
 from lab.objects import SERVER_PORT
 from lab.pages import follow_blocks, section_of
-from lab.readme_site import AGENT, EXPORT, FOLLOW, REVIEW, UNDO, WRITE
+from lab.readme_site import AGENT, EXPORT, FOLLOW, KUBECTL_EXPORT, REVIEW, UNDO, WRITE
 from support.harness.manual_page import blocks_of
 from support.harness.waiting import wait_until
 from support.packets.traffic import Reply
@@ -317,7 +317,7 @@ def test_a_file_of_the_node_is_damaged(written, damaged, removed):
 
 
 def test_the_messages_about_the_export(site):
-    assert_message(site.type(f"{EXPORT.replace(',endpointslices', '')}; {REVIEW}"), "… contains no")
+    assert_message(site.type(f"{KUBECTL_EXPORT.replace(',endpointslices', '')}; {REVIEW}"), "… contains no")
     site.type(f"{EXPORT}; cp cluster.json first.json").ok()
     site.set_endpoints("web1", "10.244.2.10")
     site.type(EXPORT).ok()

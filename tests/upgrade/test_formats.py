@@ -30,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing import
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import Correction
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.heartbeats import HEARTBEATS
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.versions import KindVersions, ObjectVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
@@ -89,6 +90,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.plan_value im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data
+from ansible_collections.metal.nodenet.plugins.plugin_utils.export.fields import EXPORT_FIELDS
 from support.harness.node import node
 from support.samples.builders import service
 from upgrade.record import record, stored_files
@@ -185,6 +187,7 @@ def current_formats(folder):
                                                 for one in keys({**KEPT_FIELDS, **WORKLOAD_FIELDS}))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
     found[formats.CLUSTER_SNAPSHOT.name].add(f"correction: {' '.join(Correction._fields)}")
+    found[formats.CLUSTER_EXPORT.name].update([HEARTBEATS, *(line.partition(":")[0] for line in keys(EXPORT_FIELDS))])
     for kind in (formats.CLUSTER_STAMPS, formats.SNAPSHOT_VERSIONS):
         found[kind.name].update(" ".join(packed._fields) for packed in (KindVersions, ObjectVersion))
     found[formats.CLUSTER_PODS.name].update(" ".join(kind._fields) for kind in (ClusterPods, PodLocation))

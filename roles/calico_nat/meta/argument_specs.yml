@@ -271,8 +271,8 @@ argument_specs:
         elements: str
       calico_nat_cluster:
         description:
-          - Files on the controller with the objects of the cluster, as C(kubectl
-            get KINDS -A -o json) prints them. C(docs/input.md) lists the kinds.
+          - Files on the controller with the objects of the cluster, as the playbook
+            C(metal.nodenet.export) writes them. See C(docs/input.md).
           - The default is C(node_cluster).
         type: list
         elements: path

@@ -15,7 +15,7 @@ from typing import Any
 from lab.example import SITE
 from lab.month.shop import NAMESPACE, Shop
 from lab.network import node_address
-from lab.readme_site import EXPORT, ReadmeSite
+from lab.readme_site import KUBECTL_EXPORT, ReadmeSite
 from support.samples.builders import Object
 
 VARIABLES = "group_vars/nodes/mistake.yml"
@@ -46,11 +46,11 @@ def old_export(site: ReadmeSite, _shop: Shop) -> None:
 
 
 def one_namespace(site: ReadmeSite, _shop: Shop) -> None:
-    site.type(EXPORT.replace(" -A", "")).ok()
+    site.type(KUBECTL_EXPORT.replace(" -A", "")).ok()
 
 
 def no_endpoint_slices(site: ReadmeSite, _shop: Shop) -> None:
-    site.type(EXPORT.replace(",endpointslices", "")).ok()
+    site.type(KUBECTL_EXPORT.replace(",endpointslices", "")).ok()
 
 
 def slices_of_a_namespace_left_out(site: ReadmeSite, _shop: Shop) -> None:

@@ -13,7 +13,13 @@ for number in 1 2; do
   ip netns exec "node$number" sysctl -qw net.ipv4.ip_forward=1
 done
 # These variables stand for SSH and for the host names.
-ansible-playbook() { command ansible-playbook "$@" -i ~/simulated.yml; }
+ansible-playbook() {
+  if [[ $* == *metal.nodenet.export* ]]; then
+    command ansible-playbook "$@" -e nodenet_cluster_file="$HOME/cluster"
+  else
+    command ansible-playbook "$@" -i ~/simulated.yml
+  fi
+}
 export ANSIBLE_GATHERING=explicit
 printf 'all:\n  vars:\n' >~/simulated.yml
 sed 's/^/    /' >>~/simulated.yml <<'END'
@@ -27,16 +33,16 @@ node_prerequisites: false
 node_families: [ipv4]
 persistence_units: never
 END
-# The cluster has one file for each Node and Service.
+# The cluster has one file for each Node and Service. They stand for its API.
 mkdir ~/cluster
 kubectl() { cat ~/cluster/*; }
 add_node() {
-  cat >~/cluster/"node$1" <<END
+  cat >~/cluster/"node$1.json" <<END
 {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "node$1"}, "spec": {"podCIDR": "10.244.$1.0/24"}}
 END
 }
 add_service() {
-  cat >~/cluster/"$2" <<END
+  cat >~/cluster/"$2.json" <<END
 {"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "$1", "name": "$2"},
  "spec": {"clusterIP": "10.96.0.$3", "ports": [{"name": "http", "port": 80}]}}
 {"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",

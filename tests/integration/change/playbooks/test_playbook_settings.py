@@ -14,7 +14,8 @@ from support.harness.fleet import TOP
 from support.harness.playbooks import run_playbook
 
 #: Those that run on nodes.
-PLAYBOOKS = sorted({path.stem for path in (TOP / "playbooks").glob("*.yml")} - {"demo_inventory", "molecule_init"})
+PLAYBOOKS = sorted({path.stem for path in (TOP / "playbooks").glob("*.yml")}
+                   - {"demo_inventory", "export", "molecule_init"})
 GROUPS = {"all": ["node1", "node2"], "workers": ["node1"], "masters": ["node2"], "spare": []}
 
 

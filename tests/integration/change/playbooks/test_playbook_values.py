@@ -23,6 +23,7 @@ CASES = {
     "merge_reports": ({"nodenet_fail_on": ["brokn"]}, "Merge the results"),
     **dict.fromkeys(("prepare", "ipvs_cleanup", "follow"), (TIMEOUT, "Check the variables")),
     "remove": (TIMEOUT, "Check the variables"), "rollback": (TIMEOUT, "Start the run"),
+    "export": ({"nodenet_export_file": True}, "Write the export"),
     "molecule_init": ({"nodenet_refuse": ["loss"]}, "Add the files")}
 BEFORE_THE_CHECK = {"Look for variables that use facts", "Gather facts", "Remove the report of the last run"}
 
