@@ -30,9 +30,10 @@ def restore_heartbeats(document: Mapping[str, Any], items: Iterable[Any]) -> Non
     """Put the values in the text of a List back into its Nodes."""
     if not isinstance(document.get(HEARTBEATS), str):
         return
-    by_name = {name: values for name, *values in (entry.split(",") for entry in document[HEARTBEATS].split())}
+    entries = (entry.partition(",") for entry in document[HEARTBEATS].split())
+    by_name = {name: values for name, _comma, values in entries}
     for node in _nodes(items):
-        version, time, *_rest = *by_name.get(node["metadata"]["name"], ()), "", ""
+        version, _comma, time = by_name.get(node["metadata"]["name"], "").partition(",")
         if version:
             node["metadata"]["resourceVersion"] = version
         if time:

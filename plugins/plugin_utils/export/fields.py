@@ -41,7 +41,7 @@ _MONITOR = {"spec": {"selector": True, "namespaceSelector": True, "endpoints": _
                      "podMetricsEndpoints": _SCRAPED_PORTS}}
 
 #: The objects that refer to Services, see ``preview/remarks/references.py``.
-_REFERRING = {
+_REFERRING: dict[Resource, Mapping[str, Any]] = {
     _resource("Ingress", "networking.k8s.io", "v1", plural="ingresses"): {"spec": {
         "defaultBackend": _INGRESS_BACKEND,
         "rules": [{"host": True, "http": {"paths": [{"path": True, "pathType": True, "backend": _INGRESS_BACKEND}]}}]}},
@@ -69,7 +69,7 @@ FURTHER_RESOURCES = {**ROUTING_RESOURCES, **WORKLOAD_RESOURCES,
 #: For the check for older objects, see ``cluster/versions.py``.
 VERSION_FIELDS = ("resourceVersion", "generation")
 _VERSIONED = {"metadata": _whole(*VERSION_FIELDS, "uid", "creationTimestamp")}
-_NAMED = {"apiVersion": True, "kind": True, "metadata": _whole("name", "namespace")}
+_NAMED: Mapping[str, Any] = {"apiVersion": True, "kind": True, "metadata": _whole("name", "namespace")}
 #: A preview compares all settings of these kinds with those of a manifest. None can hold a secret.
 _SETTINGS = {"metadata": _whole("labels"), "spec": True}
 _OF_PREVIEWS: dict[str, Mapping[str, Any]] = {
@@ -112,8 +112,8 @@ def without_names(value: Any, names: frozenset[str]) -> Any:
     return value
 
 
-_TABLES = (KEPT_FIELDS, without_names(WORKLOAD_FIELDS, _TIMES_OF_PODS), _OF_PREVIEWS,
-           dict.fromkeys(KEPT_FIELDS, _VERSIONED))
+_TABLES: list[Mapping[str, Any]] = [KEPT_FIELDS, without_names(WORKLOAD_FIELDS, _TIMES_OF_PODS), _OF_PREVIEWS,
+                                    dict.fromkeys(KEPT_FIELDS, _VERSIONED)]
 #: Like ``KEPT_FIELDS``, by the result of :func:`fields_key`.
 EXPORT_FIELDS: dict[str, Mapping[str, Any]] = {
     kind: reduce(_united, [table[kind] for table in _TABLES if kind in table], _NAMED)

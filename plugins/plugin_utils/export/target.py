@@ -116,7 +116,7 @@ class ExportTarget:
                 os.chmod(self.path, mode)
 
 
-def _meaning(text: str) -> Any:
+def _meaning(text: str) -> object:
     document = json.loads(text)
     del document[HEARTBEATS]
     for item in document["items"]:
