@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workl
     WORKLOAD_RESOURCES,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.export.fields import FURTHER_RESOURCES
 
 _TOP = Path(__file__).parents[3]
 _DOCUMENTS = [path for pattern in ("*.md", "docs/**/*.md", "roles/*/README.md", "molecule/README.md",
@@ -203,12 +204,14 @@ def test_the_security_page_lists_the_rights_for_reading_the_api() -> None:
     role = yaml.safe_load(text.partition("```yaml\n")[2].partition("```")[0])
     given = {(group, resource) for rule in role["rules"] for group in rule["apiGroups"]
              for resource in rule["resources"]}
-    paths = [path.split("/") for kind in {**RESOURCES, **WORKLOAD_RESOURCES, **ROUTING_RESOURCES}.values()
-             for path in kind.paths]
+    paths = [path.split("/") for kind in {**RESOURCES, **FURTHER_RESOURCES}.values() for path in kind.paths]
     # /api/v1/RESOURCE, and /apis/GROUP/VERSION/RESOURCE
     asked = {(path[2] if path[1] == "apis" else "", path[-1]) for path in paths}
     assert given == asked
-    assert all(rule["verbs"] == ["list", "watch"] for rule in role["rules"])
+    watched = {resource.paths[0].rpartition("/")[2]
+               for resource in {**RESOURCES, **WORKLOAD_RESOURCES, **ROUTING_RESOURCES}.values()}
+    assert all(rule["verbs"] == (["list", "watch"] if watched & {*rule["resources"]} else ["list"])
+               for rule in role["rules"])
 
 
 def test_the_index_of_field_cases_has_the_numbers_of_the_tests() -> None:
