@@ -44,10 +44,10 @@ def run_page(lab, name):
     return [run.ok().stdout for run in commands_of(lab, name)]
 
 
-def test_the_installation_and_the_export_of_the_readme(lab):
+def test_the_installation_of_the_readme_and_the_export(lab):
     output = lab.exec("ctl", "env", "-C", str(readme.TOP), "ANSIBLE_COLLECTIONS_PATH=/run/readme", *readme.INSTALL)
     assert "installed successfully" in output
-    lab.exec("ctl", "bash", "-c", line_of("README.md", "kubectl get"))
+    lab.exec("ctl", "bash", "-c", line_of("docs/input.md", "metal.nodenet.export"))
     task = {"metal.nodenet.kube_nat_chains": {"cluster": "cluster.json", "node_name": "{{ inventory_hostname }}"}}
     lab.ctl.write("rules.yml", yaml.safe_dump([{"hosts": "nodes", "become": True, "tasks": [task]}]))
     assert lab.playbook("rules.yml", "--check", "--diff").ok().stdout.count(" changed=0 ") == 3
