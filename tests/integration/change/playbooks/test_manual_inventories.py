@@ -33,7 +33,7 @@ def _save_files(page, folder):
         (folder / name).write_text(text)
     if page == EXAMPLE:
         shutil.copytree(TOP / EXAMPLE, folder, dirs_exist_ok=True)
-    (folder / ("cluster.yml" if page == EXAMPLE else "cluster.json")).write_text(export())
+    (folder / "cluster.json").write_text(export())
 
 
 def _content(review):
