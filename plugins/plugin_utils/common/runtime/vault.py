@@ -11,7 +11,7 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleError
-from ansible.parsing.vault import AnsibleVaultFormatError, VaultLib
+from ansible.parsing.vault import AnsibleVaultFormatError, VaultLib, parse_vaulttext_envelope
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.files import limits
@@ -32,7 +32,7 @@ def decrypted(file: InputFile) -> InputFile:
 
     The copy is in Ansible's private temporary directory, which Ansible removes when the run ends.
     """
-    if not is_encrypted(file.path):
+    if not _is_encrypted(file.path):
         return file
     if not _vault.secrets:
         raise ClusterFileError(f"{file.title} is encrypted with Ansible Vault, but this run has no vault password. Add "
@@ -45,8 +45,16 @@ def decrypted_path(path: str) -> str:
     return decrypted(InputFile(path, path)).path
 
 
-def is_encrypted(path: str) -> bool:
-    """Return whether a file begins like a vault."""
+def encrypted_like(path: str, content: bytes) -> bytes:
+    """Return content that is encrypted with the password and the vault ID of a file that this run can decrypt."""
+    with open(path, "rb") as file:
+        data = file.read()
+    secret = _vault.decrypt_and_get_vault_id(data)[2]
+    encrypted: bytes = _vault.encrypt(content, secret, parse_vaulttext_envelope(data)[3])
+    return encrypted
+
+
+def _is_encrypted(path: str) -> bool:
     # A pipe can be read only once.
     if not os.path.isfile(path):
         return False
