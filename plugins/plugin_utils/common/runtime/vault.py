@@ -32,7 +32,7 @@ def decrypted(file: InputFile) -> InputFile:
 
     The copy is in Ansible's private temporary directory, which Ansible removes when the run ends.
     """
-    if not _is_encrypted(file.path):
+    if not is_encrypted(file.path):
         return file
     if not _vault.secrets:
         raise ClusterFileError(f"{file.title} is encrypted with Ansible Vault, but this run has no vault password. Add "
@@ -54,7 +54,8 @@ def encrypted_like(path: str, content: bytes) -> bytes:
     return encrypted
 
 
-def _is_encrypted(path: str) -> bool:
+def is_encrypted(path: str) -> bool:
+    """Return whether a file begins like a vault."""
     # A pipe can be read only once.
     if not os.path.isfile(path):
         return False
