@@ -166,7 +166,8 @@ class Site:
         return {**seconds, "module": self._playbook("task.yml")}
 
     def molecule(self):
-        self._run("ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init")
+        self._run("ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init",
+                  "-e", "nodenet_playbook=metal.nodenet.apply")
         return self._run("molecule", "test", "-s", "nodenet")[0]
 
 

@@ -16,9 +16,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
+from ..agent.earlier_runs import last_configuration
 from ..agent.healing.markers import MarkerCheck
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import recorded_params
+from ..agent.pod_entries import with_present_markers
 from ..expectations.reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
 from ..netfilter.rules.addresses import family_of
 from ..node_state.from_kernel import KernelState
@@ -55,10 +57,13 @@ class TracedEnd(NamedTuple):
 
 def flushed() -> list[str]:
     """Return the missing marker rules. That also works on a node that stores no configuration."""
-    missing, check = [], MarkerCheck()
-    for name in MODULE_ORDER:
-        if params := recorded_params(name):
-            result, _context = check_again(definition_of(name), {**params, "exclusive": True}, StateDir(DEFAULT_PATH))
+    missing, check, state_dir = [], MarkerCheck(), StateDir(DEFAULT_PATH)
+    for name in written():
+        # To plan the rules again takes much longer.
+        markers = with_present_markers(last_configuration(state_dir, name)).markers
+        if markers is None or check.missing(markers, name):
+            params = {**recorded_params(name), "exclusive": True}
+            result, _context = check_again(definition_of(name), params, state_dir)
             missing += check.missing(result.markers(), name) if result.changed else []
     return missing
 

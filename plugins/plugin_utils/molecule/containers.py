@@ -47,6 +47,8 @@ until systemctl is-system-running | grep -qE 'running|degraded'; do sleep 0.2; d
 for file in /etc/hosts /etc/hostname /etc/resolv.conf; do
     if mountpoint -q $file; then cp $file /tmp/mounted; umount $file; cat /tmp/mounted >$file; chmod 644 $file; fi
 done
+# The node agent has no PYTHONPATH.
+printf '%s\\n' {_SHARED} 'import compile_cache' >/usr/lib/python3/dist-packages/molecule.pth
 # Healing would hide that the playbook flushes rules.
 mkdir -p /run/systemd/system/{HEAL_TIMER}.d
 printf '[Timer]\\nOnActiveSec=\\nOnActiveSec=1y\\n' >/run/systemd/system/{HEAL_TIMER}.d/molecule.conf
@@ -104,9 +106,8 @@ class Containers:
             self.run(GATEWAY, "ip", f"-{version}", "rule", "add", "fwmark", str(CLIENT_MARK),
                      "table", str(CLIENT_TABLE))
             self.run(GATEWAY, "ip", f"-{version}", "rule", "add", "table", str(LED_TABLE))
-        for node in plan.nodes:
-            self.run(node.name, "timeout", "120", "sh", "-ec", _PREPARE_NODE)
-            self.run(node.name, "nft", "-f", "-", stdin=cni_rules(plan.network[node.name]))
+        on_each((node.name for node in plan.nodes), lambda node: self.run(
+            node, "timeout", "120", "sh", "-ec", f"nft -f -\n{_PREPARE_NODE}", stdin=cni_rules(plan.network[node])))
         write_json(self._file, {**self._state, "layout": self._layout(plan)})
 
     def _start(self, names: Mapping[str, str]) -> None:

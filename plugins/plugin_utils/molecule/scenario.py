@@ -117,15 +117,15 @@ class Scenario:
         if reviews:
             self._review_change()
         hosts = {node.host: node.name for node in self._plan.nodes}
-        before = self._rules()
+        # Fresh containers change in any case.
+        before = self._rules() if containers.content and not reviews else {}
         output = self._write(self._head, hosts, self._plan.expectation_lists)
         self._listing(self._head).check(self._plan)
         if reviews:
             self._note_not_run()
-        after = self._rules()
         containers.note(_digest(self._plan))
         # Molecule reads the recap in the same way.
-        has_changed = is_outdated or before != after or re.search("changed=[1-9]", output) is not None
+        has_changed = is_outdated or re.search("changed=[1-9]", output) is not None or before != self._rules()
         if has_changed and self._is_repetition and self._revision:
             self._files.add_failure("idempotence", _second_change(output))
         return has_changed

@@ -8,11 +8,12 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from itertools import product
 
 from ...module_utils.messages import first_names
 from .checks import Check
-from .containers import CLIENT_TABLE, LED_TABLE, Containers
+from .containers import CLIENT_TABLE, LED_TABLE, Containers, on_each
 from .entries.egress import KEPT_SOURCE
 from .export import family
 from .network import GATEWAY, NODE_END, port_of
@@ -42,8 +43,8 @@ def send_checks(plan: Plan, containers: Containers) -> list[tuple[Check, str]]:
             checks = [check for check in plan.checks.all if check.host == node.host]
             with (_leading(containers, plan.network[node.name]["led_addresses"], port_of(position)),
                   _masquerading(containers, node.name, checks)):
-                for sender in (node.name, GATEWAY):
-                    failed += _send(containers, sender, [check for check in checks if check.sender == sender])
+                for results in on_each((node.name, GATEWAY), partial(_send, containers, checks)).values():
+                    failed += results
     return failed
 
 
@@ -108,9 +109,12 @@ def _adapt_to_programs(plan: Plan, in_use: set[str]) -> None:
                             f"{first_names(sorted(in_use))}")
 
 
-def _send(containers: Containers, sender: str, checks: Sequence[Check]) -> Iterator[tuple[Check, str]]:
-    for start in range(0, len(checks), _BATCH):
-        batch = checks[start:start + _BATCH]
+def _send(containers: Containers, checks: Sequence[Check], sender: str) -> list[tuple[Check, str]]:
+    """Return those of a sender's checks that fail."""
+    own, failed = [check for check in checks if check.sender == sender], []
+    for start in range(0, len(own), _BATCH):
+        batch = own[start:start + _BATCH]
         requests = json.dumps([check.request for check in batch])
         results = json.loads(containers.run(sender, "packets.py", "results", stdin=requests))
-        yield from ((check, result) for check, (ok, result) in zip(batch, results, strict=True) if not ok)
+        failed += [(check, result) for check, (ok, result) in zip(batch, results, strict=True) if not ok]
+    return failed

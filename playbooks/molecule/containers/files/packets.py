@@ -99,12 +99,11 @@ class UdpServer(socketserver.UDPServer):
         return (data, source), client
 
 
-class TcpServer(socketserver.ThreadingTCPServer):
-    """A TCP server for IPv4 and IPv6."""
+class TcpServer(socketserver.TCPServer):
+    """A TCP server for IPv4 and IPv6. It reads nothing, so no client can hold it up."""
 
     address_family = socket.AF_INET6
     allow_reuse_address = True
-    daemon_threads = True
     request_queue_size = 128
 
     def server_bind(self) -> None:

@@ -13,6 +13,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from steps import check_steps
@@ -44,11 +45,16 @@ def start(scenario: str, release: str, label: str, containers: Mapping[str, Sequ
     image, settings = output([str(Path(__file__).parents[1] / "image/build.sh"), release, *packages]).splitlines()
     if settings:
         os.environ["CONTAINERS_CONF"] = settings
-    for host, (name, has_init) in containers.items():
+
+    def run(host: str) -> None:
+        name, has_init = containers[host]
         # With cgroup v2, --systemd gives systemd a writable /sys/fs/cgroup. No volume is needed for that.
         output(["podman", "run", *_OPTIONS, f"--name={name}", f"--hostname={host}", f"--label=metal.nodenet={label}",
                 f"--systemd={'always' if has_init else 'false'}", *(f"--volume={volume}" for volume in volumes),
                 image, *(_INIT if has_init else ("sleep", "infinity"))])
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(run, containers))
 
 
 if __name__ == "__main__":

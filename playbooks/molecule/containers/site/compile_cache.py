@@ -15,27 +15,49 @@ import hashlib
 import marshal
 import os
 import sys
+import time
 import zipimport
 from types import CodeType
 
+_ATTEMPTS, _PAUSE = 50, 0.004
 _compile = zipimport._compile_source
+
+
+def _read(file: str) -> CodeType | None:
+    with contextlib.suppress(OSError), open(file, "rb") as cached:
+        # marshal.load is several times slower, because it reads each value separately.
+        code: CodeType = marshal.loads(cached.read())
+        return code
+    return None
+
+
+def _wait_for_other(file: str) -> CodeType | None:
+    """Return the code if another process has just begun to compile it. All nodes of a play need it at one moment."""
+    with contextlib.suppress(OSError):
+        os.makedirs(os.path.dirname(file), exist_ok=True)
+        try:
+            os.close(os.open(f"{file}.begun", os.O_CREAT | os.O_EXCL))
+        except FileExistsError:
+            for _attempt in range(_ATTEMPTS):
+                time.sleep(_PAUSE)
+                if code := _read(file):
+                    return code
+    return None
 
 
 def _compile_cached(path: str, source: bytes) -> CodeType:
     folder = os.path.join(os.path.dirname(__file__), "__pycache__")
     file = os.path.join(folder, f"{hashlib.sha1(source).hexdigest()}.{sys.implementation.cache_tag}.pyc")
-    with contextlib.suppress(OSError), open(file, "rb") as cached:
-        # marshal.load is several times slower, because it reads each value separately.
-        code: CodeType = marshal.loads(cached.read())
+    if code := _read(file) or _wait_for_other(file):
         return code
     code = _compile(path, source)
     # The folder may be read-only, and another process may write the same file. In a container, it can have this pid.
     unfinished = f"{file}.{os.urandom(8).hex()}"
     with contextlib.suppress(OSError):
-        os.makedirs(folder, exist_ok=True)
         with open(unfinished, "wb") as cached:
             marshal.dump(code, cached)
         os.replace(unfinished, file)
+        os.unlink(f"{file}.begun")
     return code
 
 

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
 from collections.abc import Iterable, Iterator
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.kinds import EXPORT_COMMAND
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.messages import first_names
 from ...common.cluster.sources import find_files, load_cluster
@@ -28,11 +30,12 @@ def secrets_problem(top: Path, exports: Iterable[str]) -> str:
             path, names = next(iter(owners.items()))
             source = os.path.relpath(path, top)
             target = source if source.endswith((".json", ".yml", ".yaml")) else "cluster.json"
-            command = ["ansible-playbook", "-i", "localhost,", "metal.nodenet.export",
-                       "-e", f"nodenet_cluster_file={source!r}" if " " in source else f"nodenet_cluster_file={source}",
-                       "-e", f"nodenet_export_file={target!r}" if " " in target else f"nodenet_export_file={target}"]
+            variables = {"nodenet_cluster_file": source, "nodenet_export_file": target}
+            # Ansible splits KEY=VALUE at spaces.
+            words = [json.dumps(variables)] if " " in source else [f"{name}={text}" for name, text in variables.items()]
+            command = " ".join([EXPORT_COMMAND, *(f"-e {shlex.quote(word)}" for word in words)])
             return (f"{source} has the values of environment variables of {first_names(names)}, and is not encrypted. "
-                    f"Nothing was added. Reduce it before you commit it: {shlex.join(command)}")
+                    f"Nothing was added. Reduce it before you commit it: {command}")
     return ""
 
 

@@ -45,11 +45,11 @@ def test_a_refusal_begins_with_its_edit_and_folds_the_traces(tmp_path):
              for name in SERVICES]
     write_files(tmp_path, {"role.md": "# Plan", "role.html": "<header></header>"})
     write_json(tmp_path / "role.json", {"failed": {}, "groups": [], "entries": ENTRIES, "verdict": {
-        "refused": True, "harms": harms, "accept": [f"{name}@1a2b3c" for name in SERVICES]}})
+        "refused": True, "result": "loss", "harms": harms, "accept": [f"{name}@1a2b3c" for name in SERVICES]}})
     head = Checkout(tmp_path, tmp_path, tmp_path / "work", print)
     base = SimpleNamespace(accepted=list, has_other_collection=bool)
     with pytest.raises(ReviewRefused) as refusal:
-        ChangeReview(head, base, plan_of())._judge(tmp_path / "role.json", [], [])
+        ChangeReview(head, base, plan_of())._judge(tmp_path / "role.json", [], [], [])
     ReviewFiles(head).add_failure("converge", refusal.value.failure)
     first, _fold, rest = (tmp_path / "review.md").read_text().partition("<details>")
     assert EDIT in first.splitlines()[2] and "undo this edit" in first and "Accept-Loss: shop/web0," in first
