@@ -1,5 +1,5 @@
 ---
-# Copies a Molecule scenario to molecule/nodenet in the current directory. The scenario tests your variables with real
+# Copies a Molecule scenario to molecule/nodenet in the current directory. The scenario tests your playbook with real
 # packets on containers, see docs/molecule.md. The playbook never replaces a file. If you have changed a file of the
 # scenario, it fails and copies nothing, unless you ask for a CI file.
 #

@@ -174,7 +174,7 @@ def test_a_harmless_change_passes_as_a_pull_request_and_after_its_merge(producti
         git(origin, "clone", "--quiet", "--no-checkout", ".", str(clone))
         git(clone, "checkout", "--quiet", "--detach", shell(f"git rev-parse {revision}", origin).strip())
         job = Job(clone, ci, name, **given)
-        assert set(job.actions) <= {"actions/checkout", "actions/upload-artifact"}
+        assert set(job.actions) <= {"actions/checkout", "actions/cache", "actions/upload-artifact"}
         output = job.run(downloads=True, **of_runner)
         files = {path.name: path for path in job.artifacts()}
         markdown = files["plan.md" if name == "plan" else "review.md"].read_text()

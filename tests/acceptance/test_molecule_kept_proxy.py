@@ -82,6 +82,9 @@ def test_a_review_sees_the_services_after_a_firewall_has_flushed_them(molecule, 
                                           "playbook": "site.yml", "hosts": ["node2"]}})
     git(tmp_path, "init", "--quiet")
     commit(tmp_path)
+    if passes:
+        output = " ".join(molecule("converge", succeeds=False).split())
+        assert "has flushed rules of kube-proxy, on node2" in output and "--noflush" in output
     mappings = [{"external": address, "endpoint": "mail/smtp-0"} for address in (FLOATING_IP, added)]
     write_files(tmp_path, inventory(calico_nat_floating_ip_mappings=mappings))
     molecule("converge", succeeds=passes, NODENET_BASE="HEAD")
@@ -95,11 +98,14 @@ def test_an_inventory_with_only_entries_needs_no_export(molecule, tmp_path):
         "molecule/nodenet/config/settings.yml": {"inventory": "inventory.yml"},
         "inventory.yml": {"nodes": {"hosts": {"node1": None, "node2": None}, "vars": {
             "calico_nat_floating_ip_mappings": [{**SMTP, "announce": True, "outgoing": True}],
-            "node_egress": [{"from": "billing/*", "address": "192.0.2.5{{ inventory_hostname[-1] }}"}]}}}})
-    molecule("converge")
-    assert "because there is no export" in molecule("verify")
+            "node_egress": [{"from": "billing/*", "address": "192.0.2.5{{ inventory_hostname[-1] }}"}],
+            "node_expect": [{"from": "shop/web-0", "to": "pod/db/main-0:5432", "name": "database"}]}}}})
+    assert "WARNING" not in molecule("converge").partition("PLAY [")[2]
+    output = molecule("verify")
+    assert "because there is no export" in output and "the real node may lack: 192.0.2.52" in output
     passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
-    for part in ("floating IP, tcp 192.0.2.25", "floating IP as the source", "node2: billing/*: source address"):
+    for part in ("floating IP, tcp 192.0.2.25", "floating IP as the source", "node2: billing/*: source address",
+                 "expect:database"):
         assert any(part in name for name in passed), part
 
 
@@ -139,3 +145,27 @@ def test_own_addresses_pass_a_review_and_verify_and_fail_without_their_rules(mol
     molecule("converge")
     molecule("verify", succeeds=False)
     assert junit_cases(tmp_path, "failure") == {name for name in own if "floating IP, tcp 192.0.2.25" not in name}
+
+
+def test_tasks_are_tested_by_what_loops_facts_and_includes_give_them(molecule, tmp_path):
+    mapping = {"external": "192.0.2.{{ 40 + item }}", "endpoint": "mail/smtp-0", "ports": [25]}
+    write_files(tmp_path, {
+        "molecule/nodenet/config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
+                                                 "playbook": "site.yml"},
+        "inventory.yml": {"nodes": {"hosts": {"node1": None, "node2": None}}},
+        "site.yml": [{"hosts": "nodes", "tasks": [{"include_tasks": "{{ ansible_facts.system | lower }}.yml"}]}],
+        "linux.yml": [{"metal.nodenet.floating_ip": {"mappings": [mapping]}, "loop": [1, 2]},
+                      {"metal.nodenet.service_loop_block": {"cidrs": ["203.0.113.128/25"]},
+                       "when": "ansible_facts.hostname == 'node1'"}],
+        "firewall.yml": [{"hosts": "nodes", "roles": ["wall"]}], "roles/wall/tasks/main.yml": [{"ping": None}]})
+    git(tmp_path, "init", "--quiet")
+    commit(tmp_path)
+    write_files(tmp_path, {"firewall.yml": [{"hosts": "all", "roles": ["wall"]}],
+                           "roles/wall/tasks/main.yml": [{"fail": None}]})
+    molecule("converge", NODENET_BASE="HEAD")
+    assert "rules from the export stand in: node1, node2" in molecule("verify", NODENET_BASE="HEAD")
+    passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
+    assert {f"node2: 192.0.2.{last}: floating IP, tcp 192.0.2.{last} 25" for last in (41, 42)} <= passed
+    assert {name.partition(":")[0] for name in passed if "blocked range" in name} == {"node1"}
+    assert "these parts of the change: firewall.yml, the role wall." in (
+        tmp_path / "molecule/nodenet/review.md").read_text().replace("`", "")

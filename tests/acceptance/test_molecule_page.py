@@ -17,6 +17,9 @@ from support.harness.ci_jobs import Job
 from support.samples.user_repository import TOP, Production, exported_items, write_files
 
 PAGE = (TOP / "docs/molecule.md").read_text()
+INSTALL = f"""git init --quiet; ansible-galaxy collection build {TOP}
+ansible-galaxy collection install --no-deps metal-nodenet-*.tar.gz"""
+PASSWORD = "an invented password"
 #: Prints the rules in the containers of the scenario.
 ALL_RULES = """label=metal.nodenet=$(printf %s "$(pwd -P)/molecule/nodenet" | sha256sum | cut -c1-8)
 for name in $(podman ps --quiet --filter "label=$label"); do podman exec "$name" rules.py print; done"""
@@ -77,33 +80,61 @@ def shell(tmp_path):
     collections.mkdir(parents=True)
     for namespace in ("ansible", "kubernetes"):
         (collections / namespace).symlink_to(Path(os.environ["ANSIBLE_COLLECTIONS_PATH"], collections.name, namespace))
-    write_files(tmp_path, {"export.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": exported_items()}),
-                           "bin/kubectl": f"#!/bin/sh\ncat {tmp_path}/export.json\n"})
-    (tmp_path / "bin/kubectl").chmod(0o755)
+    items = exported_items()
+    next(item for item in items if item["kind"] == "Pod")["spec"]["containers"] = [
+        {"name": "app", "env": [{"name": "PASSWORD", "value": PASSWORD}]}]
+    write_files(tmp_path, {"export.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": items})})
     (tmp_path / "repository").mkdir()
     environment = {**{name: text for name, text in os.environ.items() if not name.startswith(("ANSIBLE", "MOLECULE"))},
                    "ANSIBLE_COLLECTIONS_PATH": str(collections.parent), "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false",
-                   "ANSIBLE_HOME": str(tmp_path / "home"), "PATH": f"{tmp_path}/bin:{os.environ['PATH']}",
-                   "NO_COLOR": "1"}
+                   "ANSIBLE_HOME": str(tmp_path / "home"), "NO_COLOR": "1",
+                   **{f"GIT_{role}_{field}": "test" for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")}}
 
-    def run(commands, succeeds=True):
-        done = subprocess.run(["sh", "-ec", commands], cwd=tmp_path / "repository", env=environment, text=True,
+    def run(commands, succeeds=True, folder=tmp_path / "repository"):
+        done = subprocess.run(["sh", "-ec", commands], cwd=folder, env=environment, text=True,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
         print(done.stdout)
         assert (done.returncode == 0) == succeeds, commands
         return done.stdout
 
-    run(f"git init --quiet; ansible-galaxy collection build {TOP}")
     return run
+
+
+@pytest.mark.timeout(1500)
+def test_the_repository_of_the_readme_gets_a_green_and_a_red_review(shell, tmp_path):
+    readme, nodes = (TOP / "README.md").read_text(), tmp_path / "nodes"
+    (pip, setup, _test, green, red, *_others), (refusal,) = blocks("sh"), blocks("text")
+    # The tests have the Python packages.
+    assert pip == "pip install molecule\n"
+    shell(re.search(r"(?m)^ansible-galaxy collection install .*", readme)[0], folder=TOP)
+    shell(re.search(r"(?m)^mkdir .*", readme)[0])
+    write_files(nodes, dict(re.findall(r"(?ms)^<!-- file: (\S+) -->\n```yaml\n(.*?)^```$", readme)))
+    shell(setup, folder=nodes)
+
+    output = shell(green, folder=nodes)
+    review = nodes / "molecule/nodenet/review.md"
+    assert review.read_text().startswith("# Molecule has passed\n\n**The review has found no loss")
+    assert "WARNING" not in output and "Warning" not in review.read_text()
+    checks = " ".join(junit_cases(nodes))
+    assert "192.0.2.25: floating IP, tcp" in checks and "192.0.2.25: floating IP as the source" in checks
+
+    assert refusal.strip() in shell(red, succeeds=False, folder=nodes)
+    assert review.read_text().startswith("# Molecule has failed") and "Accept-Loss: 192.0.2.25" in review.read_text()
 
 
 @pytest.mark.timeout(1500)
 def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
     repository = tmp_path / "repository"
-    (install, setup, test, retry, destroy), (variable,), (failure,) = blocks("sh"), blocks("yaml"), blocks("")[-1:]
+    (_pip, setup, test, _green, _red, retry, destroy), (variable,) = blocks("sh"), blocks("yaml")
+    failure = blocks("")[-1]
     with Production() as production:
         write_files(repository, inventory(production))
-        shell(f"{install}kubectl get >cluster.json\n{setup}")
+        shell(f"{INSTALL}\ncp ../export.json cluster.json")
+        refusal = " ".join(shell(setup, succeeds=False).split())
+        assert not (repository / "molecule").exists()
+        shell(re.search(r"before you commit it: (.*? -e \S+ -e [\w=.]+)", refusal)[1])
+        assert PASSWORD not in (repository / "cluster.json").read_text()
+        shell(setup)
         shell(FOR_CI)
         # Packagers may leave out all other files.
         shell('cd "$ANSIBLE_COLLECTIONS_PATH/ansible_collections/metal/nodenet"\n'
@@ -111,9 +142,9 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         shell("git add --all")
 
         job = Job(repository, "github", "molecule", NODENET_TEST_VAULT_PASSWORD="for the test")
-        assert job.steps[1].commands.endswith(test)
+        assert test.strip() in job.main.commands
         output = job.run()
-        assert [path.name for path in job.artifacts()] == ["nodenet-junit.xml"]
+        assert [path.name for path in job.artifacts()] == ["nodenet-junit.xml", "nodenet.log"]
         for host in ("node-1", "second"):
             assert f"Tested on {host}" in output
         for kind in ("cluster IP from a pod", "node port", "external IP", "load-balancer IP", "masquerading",
@@ -123,7 +154,8 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         checks = sum(map(int, re.findall(r"Tested on \S+: (\d+) checks", output)))
         assert len([name for name in junit_cases(repository) if name.startswith(("node-1: ", "second: "))]) == checks
         assert junit_cases(repository, "failure") == junit_cases(repository, "error") == []
-        assert shell("git diff --name-only; git ls-files --others") == "molecule/nodenet/nodenet-junit.xml\n"
+        assert shell("git diff --name-only; git ls-files --others").split() == [
+            "molecule/nodenet.log", "molecule/nodenet/nodenet-junit.xml"]
 
         shell("ansible-vault decrypt --vault-password-file ../test-password cluster.json")
         try:
@@ -143,7 +175,7 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
 
 
 def test_a_shipped_scenario_finds_its_hosts_in_the_installed_collection(shell):
-    shell(blocks("sh")[0].splitlines()[0])
+    shell(INSTALL)
     output = shell('cd "$ANSIBLE_COLLECTIONS_PATH/ansible_collections/metal/nodenet"\n'
                    "molecule verify -s service_loop_block --no-command-borders", succeeds=False)
     # The containers were not created.

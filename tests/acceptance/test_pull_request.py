@@ -21,6 +21,7 @@ from support.samples.user_repository import TOP, write_files
 pytestmark = pytest.mark.timeout(1500)
 FLOATING = "198.51.100.10"
 VARIABLES = {
+    "node_kube_nat": True,
     "node_refuse": ["losses"], "node_persistence": False, "node_families": ["ipv4"], "node_calico_nat": True,
     "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}, "calico_nat_floating_ip_mappings": [],
     "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}], "calico_nat_host_ips": False,
@@ -71,6 +72,7 @@ class PullRequest:
 
     def __init__(self, folder, archives, ci, base, release=""):
         self.origin, self.clone, self._ci = folder / "origin", folder / "clone", ci
+        self._has_log = not release
         write_files(self.origin, {
             **cluster(), **floating_ip_on(1), "group_vars/all.yml": VARIABLES, "site.yml": SITE,
             SETTINGS_FILE: SETTINGS, **base,
@@ -103,8 +105,9 @@ class PullRequest:
         of_runner = {"github": {"GITHUB_BASE_REF": "main"},
                      "gitlab": {"CI_DEFAULT_BRANCH": "main", "CI_COMMIT_BRANCH": "change"}}
         self.output = job.run(succeeds, **of_runner[self._ci], **of_job)
-        junit, page, review = job.artifacts()
-        assert {path for path, _content in self._files() ^ before} == {junit, page, review}
+        junit, page, review, *logs = job.artifacts()
+        assert {path for path, _content in self._files() ^ before} == {junit, page, review, *logs}
+        assert [bool(text := log.read_text()) and text in self.output for log in logs] == [True] * self._has_log
         assert self._ci != "github" or job.summary.read_text() == review.read_text()
         self.case = ElementTree.parse(junit).find(".//testcase[@name='review of the change']")
         for text in (page.read_text(), review.read_text()):
@@ -131,8 +134,7 @@ def check_refusal_and_acceptance(tmp_path, archives, ci, playbook):
     review = request.push({**cluster(services=["web"]), "group_vars/all.yml": {
         **VARIABLES, "kube_nat_localhost_nodeports": False}}, succeeds=False)
     assert re.search("Loss:.*default/cart", review) and re.search("LOSS.*localhost_nodeports", request.output)
-    shown = (TOP / "docs/molecule.md").read_text().partition("```text\n")[2].partition("\n")[0]
-    assert shown and shown in request.output
+    assert "LOSS  - Service default/cart" in request.output
     assert "```diff" in review and "No container stands for node" in review and "UNMET" not in request.output
     assert request.case.find("failure") is not None
     assert review.startswith("# Molecule has failed in the step converge\n\n"
@@ -191,6 +193,7 @@ def test_the_review_names_a_host_that_leaves_weaker_checks_other_tasks_and_a_fai
         assert text in review
     review = request.push({}, "Accept\n\nAccept-Loss: node2", succeeds=False)
     assert review.startswith("# Molecule has failed in the step verify") and "This is accepted" in review
+    assert "no losses" not in review + (request.clone / "molecule/nodenet/review.html").read_text()
     assert review.index("FAILED on node1") < review.index("The review has found")
     skip = json.loads(re.search(r"settings.yml: (.*)", review)[1].replace("`", ""))
     review = request.push({SETTINGS_FILE: {**SETTINGS, "max_hosts": 2, "skip": skip}})

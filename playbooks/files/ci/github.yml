@@ -85,8 +85,8 @@ jobs:
             fi
           fi
           ansible=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_ROLES_PATH,ANSIBLE_VAULT_PASSWORD_FILE
-          export NODENET_IMAGE_CACHE="$PWD/.nodenet-ci/image"
-          image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR,NODENET_IMAGE_CACHE
+          mkdir -p .nodenet-ci/image
+          image=NODENET_BASE_IMAGE,NODENET_DEBIAN_RELEASE,NODENET_DEBIAN_MIRROR
           set -o pipefail
           sudo --preserve-env="NODENET_BASE,$ansible,$image" env "PATH=$PATH" \
             molecule test -s nodenet --no-command-borders 2>&1 | tee molecule/nodenet.log

@@ -37,6 +37,8 @@ LED_TABLE = 101
 _SHARED = "/usr/local/lib/nodenet"
 #: What they call the package ``module_utils``, and the export.
 _PACKAGE, _EXPORT = "nodenet_utils", "export.json.gz"
+#: The CI jobs create this directory of the repository, and keep it between their runs.
+_IMAGE_CACHE = ".nodenet-ci/image"
 _SERVER = "/run/nodenet-commands"
 _PREPARE_NODE = f"""
 # Without sources, apt updates its cache without a network. With the stamp, Ansible reports no change for that.
@@ -119,9 +121,11 @@ class Containers:
         request = {"scenario": str(self._directory), "release": self._release, "label": self._id,
                    "containers": {node[:64]: [name, node != GATEWAY] for node, name in names.items()},
                    "volumes": [f"{self._shared}:{_SHARED}"]}
+        cache = head.project / _IMAGE_CACHE
         head.run_playbook(["timeout", "--verbose", str(TIME_LIMIT), sys.executable,
                            str(CONTAINER_FILES / "files/start.py"), json.dumps(request)],
-                          problem="the containers cannot be started")
+                          {"NODENET_IMAGE_CACHE": str(cache)} if cache.is_dir() else {},
+                          "the containers cannot be started")
         server = (CONTAINER_FILES / "files/commands.py").read_text(encoding="utf-8")
         on_each(names.values(), lambda name: head.run(
             ["podman", "exec", "--interactive", f"--env=PYTHONPATH={_SHARED}", name, "python3", "-", _SERVER],

@@ -136,16 +136,17 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
                 list(writer_changes(earlier, present)), _claims(export, choice.nodes),
                 {node.name: Canaries.of(export, node) for node in choice.nodes
                  if settings.playbook and not node.switch("node_kube_nat", False)},
-                with_edited_tasks(earlier, present), list(_assumptions(choice.nodes, network, settings)))
+                with_edited_tasks(earlier, present), list(_assumptions(export, choice.nodes, network, settings)))
 
 
-def _assumptions(nodes: Sequence[Node], network: Network, settings: Settings) -> Iterator[str]:
+def _assumptions(export: Export, nodes: Sequence[Node], network: Network, settings: Settings) -> Iterator[str]:
     for node in nodes:
         if addresses := network.nat_addresses[node.name]:
             yield (f"The scenario has given the container of {one_line(node.host)} these source addresses, which the "
                    f"real node may lack: {_some(addresses)}")
-    if settings.is_made_up:
-        yield "There is no export, so each name has got a pod. The real pods may not exist, or run on other nodes"
+    if settings.is_made_up and (pods := [name for node in nodes for name in node.named_pods(export)]):
+        yield ("There is no export, so the scenario has made up these pods, which may not exist or run on other "
+               f"nodes: {_some(pods)}")
 
 
 def _claims(export: Export, nodes: Sequence[Node]) -> dict[str, dict[str, list[AddressClaim]]]:
