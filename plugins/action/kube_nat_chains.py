@@ -48,19 +48,25 @@ class ActionModule(ActionBase):
             # With --check, a task stands for its write. With its own check_mode, it only asks.
             is_reviewed = changes_rules and variables.raw["ansible_check_mode"] and not options.values.get("saves")
             earlier = EarlierTasks(self._task.delegate_to or host, module, options.values)
-            if writes or is_reviewed:
+            counts = writes or is_reviewed
+            if counts:
                 earlier.check()
             self.choose_connection(variables, task_vars)
-            run = partial(self.run_module, options, task_vars or {})
-            is_noted = (writes or is_reviewed) and module in MODULE_ORDER
-            result = run_and_note(self._task.delegate_to or host, module, options.values, run) if is_noted else run()
+            result = self._run_noted(module, options, task_vars or {}, counts)
             if writes:
                 note_own_task(host, module, result)
-            if (writes or is_reviewed) and not result.get("failed"):
+            if counts and not result.get("failed"):
                 earlier.add_this_task()
             return result
 
         return run_task(self._task, variables, run_module)
+
+    def _run_noted(self, module: str, options: Options, variables: dict[str, Any], counts: bool) -> dict[str, Any]:
+        """``counts``: the task writes, or stands for its write. A Molecule scenario then tests its options."""
+        run = partial(self.run_module, options, variables)
+        if not (counts and module in MODULE_ORDER):
+            return run()
+        return run_and_note(self._task.delegate_to or str(variables["inventory_hostname"]), module, options.values, run)
 
     def choose_connection(self, variables: Variables, task_vars: dict[str, Any] | None) -> None:
         """Keep the connection of the inventory, because no rules are written through a pod."""

@@ -74,7 +74,9 @@ class Endpoint:
 class Export:
     """All objects by kind, and the endpoints by Service."""
 
-    def __init__(self, items: Iterable[Item]) -> None:
+    def __init__(self, items: Iterable[Item], has_services_of_task: bool = False) -> None:
+        """``has_services_of_task``: its Services are those that a task lists, so the user's file has others."""
+        self.has_services_of_task = has_services_of_task
         self.kinds: dict[str, list[Item]] = defaultdict(list)
         for item in items:
             self.kinds[value(item, "kind")].append(item)

@@ -24,6 +24,7 @@ from ..common.variables.settings import KUBE_PROXY
 from .export import Export
 from .isolation import CONTAINER_FILES
 from .nodes import Node
+from .settings import Settings
 
 #: The options that repeat kube-proxy's configuration. The others only change what the collection writes.
 _OF_PROXY = ("mode", "layout", "detect_local", "masquerade_all", "masquerade_bit", "nodeport_addresses",
@@ -34,7 +35,7 @@ _CANARY = "molecule-canary"
 
 def has_services(export: Export) -> bool:
     """Return whether an export has the objects for such rules."""
-    return bool(export.kinds["Service"] and export.kinds["EndpointSlice"])
+    return bool(export.kinds["Service"] and export.kinds["EndpointSlice"]) and not export.has_services_of_task
 
 
 def nodes_with_stand_in(export: Export, nodes: Sequence[Node]) -> list[Node]:
@@ -83,3 +84,9 @@ class Canaries(NamedTuple):
             add.append(f"{command} -C {rule} || {command} -A {rule}")
             check.append(f"{command} -C {rule} || echo {tool} {table} {chain}")
         return cls("\n".join(add), "\n".join(check))
+
+
+def canaries_of(export: Export, nodes: Sequence[Node], settings: Settings) -> dict[str, Canaries]:
+    """Return those of each Node whose Services kube-proxy may keep. Only a user's playbook can flush them."""
+    return {node.name: Canaries.of(export, node) for node in nodes
+            if settings.playbook and not node.switch("node_kube_nat", False)}

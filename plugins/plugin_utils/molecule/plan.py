@@ -33,10 +33,10 @@ from .entries.calico import AddressClaim, CalicoChecks, add_lacking_mappings
 from .entries.egress import add_entries_without_pods, add_shared_addresses
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
-from .kept_proxy import Canaries, has_services, nodes_with_stand_in, stand_in_options
+from .kept_proxy import Canaries, canaries_of, has_services, nodes_with_stand_in, stand_in_options
 from .network import GATEWAY, Network, with_pods
 from .nodes import Node, find_nodes, machine_warnings
-from .playbook.own_tasks import inline_services
+from .playbook.own_tasks import export_of
 from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
 from .variables import TASKS, UNLISTED, WITHOUT_EXPORT
@@ -104,9 +104,7 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
 
     ``earlier``: the Nodes of the base, if there is one.
     """
-    items = list(items)
-    with_inline = inline_services(items, hosts)
-    export, checks = Export(with_inline or items), Checks(settings)
+    export, checks = export_of(items, hosts), Checks(settings)
     groups, nodes = groups_of(hosts), find_nodes(export, hosts, settings)
     expected = {node.host: NodeExpectations(export, node, groups) for node in nodes}
     earlier = earlier or {}
@@ -115,7 +113,7 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     choice = choose_hosts(export, hosts, settings, expected, changes)
     # A host that loses its rules has a container only for the review.
     tested = [node for node in choice.nodes if node.gets_rules or node.host not in changes]
-    with_stand_in = [] if with_inline else nodes_with_stand_in(export, choice.nodes)
+    with_stand_in = nodes_with_stand_in(export, choice.nodes)
     network = _add_checks(export, choice.nodes, [expected[node.host] for node in tested], with_stand_in, checks,
                           earlier)
     add_unsent(expected, tested, checks)
@@ -132,11 +130,10 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
     return Plan(choice, descriptions, earlier_descriptions, checks, network.places,
                 unseen_moves(earlier, present, names), left_by_pods(export, earlier, present), weaker,
                 _refuses_losses(expected.values()), with_stand_in, warnings,
-                {} if with_inline else _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
+                _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
                 list(writer_changes(earlier, present)), _claims(export, choice.nodes),
-                {node.name: Canaries.of(export, node) for node in choice.nodes
-                 if settings.playbook and not node.switch("node_kube_nat", False)},
-                with_edited_tasks(earlier, present), list(_assumptions(export, choice.nodes, network, settings)))
+                canaries_of(export, choice.nodes, settings), with_edited_tasks(earlier, present),
+                list(_assumptions(export, choice.nodes, network, settings)))
 
 
 def _assumptions(export: Export, nodes: Sequence[Node], network: Network, settings: Settings) -> Iterator[str]:
@@ -197,9 +194,7 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
     pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
     network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}),
                       [pod for old in earlier.values() for pod in old.pods])
-    for node in nodes:
-        if (pods := _shown_pods(export, node, earlier.get(node.name))) is not None:
-            network.show_pods(node.name, pods)
+    _show_pods(export, nodes, earlier, network)
     for own in tested:
         own.place_clients(network)
     _add_services(export, [own.node for own in tested], with_stand_in, network, checks, pools)
@@ -210,28 +205,28 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
         calico_checks.add(network, checks)
         own.add(network, checks)
         calico_checks.egress_checks().add(network, checks)
-        if own.node.host not in {check.host for check in checks.all[first:]} and UNLISTED not in own.node.variables:
+        if own.node.host not in {check.host for check in checks.all[first:]}:
             without_checks.append(own.node)
     _leave_out(without_checks, len(without_checks) < len(tested), checks)
     return network
 
 
-def _shown_pods(export: Export, node: Node, old: EarlierNode | None) -> dict[str, Sequence[str]] | None:
-    """Return the pods whose names a node shows; None if its modules have an export, and need no names."""
-    if not (WITHOUT_EXPORT in node.variables or (old and old.needs_names)):
-        return None
-    pods: dict[str, Sequence[str]] = {}
-    if old:
-        # Without these, the review would not see that an edit takes an entry from its pod.
-        lasting, running = old.lasting_pods(export), export.pods_on(node.name)
-        pods = {name: running.get(name, addresses) for name, addresses in old.named_pods.items()
-                if name in running or {*addresses} <= {*lasting}}
-    return {**pods, **node.named_pods(export)}
+def _show_pods(export: Export, nodes: Sequence[Node], earlier: Mapping[str, EarlierNode], network: Network) -> None:
+    """Let each node show the names of pods, unless its modules have an export and need no names."""
+    for node in nodes:
+        old, pods = earlier.get(node.name), {}
+        if old:
+            # Without these, the review would not see that an edit takes an entry from its pod.
+            lasting, running = old.lasting_pods(export), export.pods_on(node.name)
+            pods = {name: running.get(name, addresses) for name, addresses in old.named_pods.items()
+                    if name in running or {*addresses} <= {*lasting}}
+        if WITHOUT_EXPORT in node.variables or (old and old.needs_names):
+            network.show_pods(node.name, {**pods, **node.named_pods(export)})
 
 
 def _leave_out(nodes: Sequence[Node], has_tested_hosts: bool, checks: Checks) -> None:
     """Raise ``ScenarioError`` for hosts without a check, unless the pods of their entries may be on tested ones."""
-    for node in nodes:
+    for node in (node for node in nodes if UNLISTED not in node.variables):
         if not (has_tested_hosts and node.has_entries_for_pods):
             raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
         checks.left_out["hosts that have none of the pods of their entries"].add(node.host)

@@ -107,8 +107,6 @@ class ChangeReview:
         refused = [host for host in left if not self._accepted.covering([host])]
         accepted = [host for host in left if host not in refused]
         notes = [*([f"{self._about_left_hosts(accepted)}. This is accepted"] if accepted else ()), *self._differences()]
-        if not path:
-            notes += map(printable, _notes(self._plan, self._base))
         warnings = _without_effect(saved)
         if other_tasks:
             notes.append("These other tasks would change something, which only verify tests: "
@@ -124,6 +122,9 @@ class ChangeReview:
     def _save(self, verdict: str, notes: Sequence[str], path: Path | None = None, diff: Sequence[str] = ()) -> None:
         """``path``: the role's review. ``diff``: that of the modules' own tasks."""
         markdown, page = _formats_of(path) or ("", "")
+        if diff and not path:
+            # A role has these in its own review.
+            notes = [*notes, *map(printable, _notes(self._plan, self._base))]
         self._files.save(ScenarioResult(verdict, notes, markdown, page, writer_changes=self._plan.writer_changes,
                                         entries=read_json(path)["entries"] if path else (), diff=diff))
 

@@ -26,7 +26,6 @@ from .causes import find_causes
 from .checkout import Checkout, read_json
 from .containers import Containers, on_each
 from .earlier import EarlierNode
-from .export import Export
 from .failed_checks import verify_failure
 from .failure import Failure, StepFailed
 from .isolation import write_json
@@ -34,7 +33,7 @@ from .junit import variable_cases, verify_cases, write_cases, write_error
 from .nodes import find_nodes
 from .plan import Plan, make_plan, summary
 from .playbook.flushes import add_canaries, missing_canaries, refuse_flushed_proxy, refuse_flushed_rules
-from .playbook.own_tasks import inline_services
+from .playbook.own_tasks import export_of
 from .playbook.playbook_files import not_run
 from .playbook.task_listing import TaskListing
 from .review import ChangeReview, ReviewRefused, changing_tasks
@@ -322,7 +321,7 @@ def _nodes_of(base: BaseCheckout, listing: TaskListing) -> dict[str, EarlierNode
             hosts, lambda listed: make_plan(base.read_cluster(listed), _variables_of(listed), base.settings))
         items = base.read_cluster(hosts)
         variables = json.loads(base.as_in_head(json.dumps(_variables_of(hosts), ensure_ascii=False)))
-        export = Export(inline_services(items, variables) or items)
+        export = export_of(items, variables)
         nodes = find_nodes(export, variables, Settings(is_made_up=base.settings.is_made_up))
         return {node.name: EarlierNode.of(export, node) for node in nodes}
     except _INVALID:

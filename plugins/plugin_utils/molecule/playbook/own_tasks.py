@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible.module_utils.common.validation import check_type_list
@@ -16,7 +16,7 @@ from ....module_utils.cluster.input import with_inline_services
 from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
 from ...common.variables.entry_lists import ENTRY_LISTS
 from ...common.variables.settings import CALICO_MODULES, EGRESS, KUBE_PROXY, prefix_of, role_variables
-from ..export import Item, plain, value
+from ..export import Export, Item, plain, value
 from ..nodes import Node
 from ..variables import TASKS, UNLISTED, WITHOUT_EXPORT, InventoryHost, is_read
 from .play_record import PlayRecord
@@ -64,17 +64,23 @@ def _add_task(variables: dict[str, Any], module: str, options: _Options) -> None
     # A task for one family leaves the entries of the other.
     is_whole = boolean(options.get("exclusive", True), strict=False) and not options.get("families")
     for option, name in role_variables(module).items():
-        if name not in ENTRY_LISTS:
-            if option in options and option != "state" and is_read(name):
-                variables[name] = options[option]
-            continue
-        earlier = check_type_list(variables.pop(name, []))
-        if option in options or (earlier and not is_whole):
-            given = options.get(option, [])
-            entries = [given] if isinstance(given, dict) else check_type_list(given)
-            kept = [entry for entry in earlier if not is_whole and _key(entry) not in map(_key, entries)]
-            variables[name] = kept if is_absent else [*kept, *entries]
-    is_on = not (is_absent and is_whole)
+        if name in ENTRY_LISTS:
+            earlier = check_type_list(variables.pop(name, []))
+            if option in options or (earlier and not is_whole):
+                variables[name] = _joined([] if is_whole else earlier, options.get(option, []), is_absent)
+        elif option in options and option != "state" and is_read(name):
+            variables[name] = options[option]
+    _switch(variables, module, options, is_on=not (is_absent and is_whole))
+
+
+def _joined(earlier: Sequence[Any], given: Any, is_absent: bool) -> list[Any]:
+    entries = [given] if isinstance(given, dict) else check_type_list(given)
+    replaced = set(map(_key, entries))
+    kept = [entry for entry in earlier if _key(entry) not in replaced]
+    return kept if is_absent else [*kept, *entries]
+
+
+def _switch(variables: dict[str, Any], module: str, options: _Options, is_on: bool) -> None:
     if module != EGRESS_MODULE:
         variables["node_kube_nat" if module == KUBE_PROXY else prefix_of(module)] = is_on
     if not options.get("cluster") and (variables.get(EGRESS) or options.get("mappings")):
@@ -90,10 +96,10 @@ def _key(entry: Any) -> str:
     return json.dumps(names if any(names) else entry, sort_keys=True)
 
 
-def inline_services(items: Sequence[Item], hosts: Mapping[str, Mapping[str, Any]]) -> Sequence[Item] | None:
-    """Return the objects with the Services that a task lists itself; None if no task does."""
+def export_of(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]]) -> Export:
+    """Return the objects. If a task lists its own Services, these replace those of the export."""
     for variables in hosts.values():
         if TASKS in variables and "kube_nat_services" in variables:
-            return with_inline_services(items, variables["kube_nat_services"],
-                                        variables.get("kube_nat_endpoint_slices"))
-    return None
+            return Export(with_inline_services(list(items), variables["kube_nat_services"],
+                                               variables.get("kube_nat_endpoint_slices")), has_services_of_task=True)
+    return Export(items)

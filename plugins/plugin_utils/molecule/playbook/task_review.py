@@ -12,7 +12,7 @@ from typing import Any
 
 from ....module_utils.messages import printable
 from ...change.judge.accepted_names import AcceptedNames
-from ...common.report.traffic import read_traffic
+from ...common.report.traffic import Traffic, read_traffic
 from .play_record import ModuleTask
 
 _WITHOUT_ROLE: Mapping[str, Any] = {"failed": [], "groups": [], "entries": [],
@@ -27,21 +27,27 @@ def with_tasks(saved: Mapping[str, Any] | None, tasks: Sequence[ModuleTask], edi
     ``edited``: the hosts whose tasks have got other options. On the others, only the export can cause a loss.
     """
     saved = saved or _WITHOUT_ROLE
-    hosts_by_loss, is_complete = defaultdict(list), True
-    for task in (task for task in tasks if task.traffic):
-        traffic = read_traffic(task.traffic or {})
-        is_complete = is_complete and not (traffic.unfinished or traffic.unlisted_losses)
-        for change in (change for change in traffic.known_changes if change.is_loss):
-            name = change.service_name or change.floating_ip or next(iter(change.entries), task.module)
-            ruling = "accepted" if accepted.covering([name]) else "refused" if task.host in edited else "reported"
-            hosts_by_loss[name, change.text, ruling].append(task.host)
-    harms = [{"kind": "loss", "subject": name, "text": text, "ruling": ruling, "hosts": hosts}
-             for (name, text, ruling), hosts in hosts_by_loss.items()]
-    refused, verdict = sorted({name for name, _text, ruling in hosts_by_loss if ruling == "refused"}), saved["verdict"]
+    traffics = [(task, read_traffic(task.traffic)) for task in tasks if task.traffic]
+    is_complete = not any(traffic.unfinished or traffic.unlisted_losses for _task, traffic in traffics)
+    harms = _harms(traffics, edited, accepted)
+    refused, verdict = sorted({harm["subject"] for harm in harms if harm["ruling"] == "refused"}), saved["verdict"]
     return {**saved, "groups": [*saved["groups"], {"hosts": [task.host for task in tasks]}],
             "verdict": {"harms": [*verdict["harms"], *harms], "accept": [*verdict["accept"], *refused],
                         "refused": verdict["refused"] or bool(refused),
                         "result": verdict["result"] if is_complete else "unknown"}}
+
+
+def _harms(traffics: Sequence[tuple[ModuleTask, Traffic]], edited: Collection[str],
+           accepted: AcceptedNames) -> list[dict[str, Any]]:
+    hosts_by_loss = defaultdict(list)
+    for task, traffic in traffics:
+        unless_accepted = "refused" if task.host in edited else "reported"
+        for change in (change for change in traffic.known_changes if change.is_loss):
+            name = change.service_name or change.floating_ip or next(iter(change.entries), task.module)
+            ruling = "accepted" if accepted.covering([name]) else unless_accepted
+            hosts_by_loss[name, change.text, ruling].append(task.host)
+    return [{"kind": "loss", "subject": name, "text": text, "ruling": ruling, "hosts": hosts}
+            for (name, text, ruling), hosts in hosts_by_loss.items()]
 
 
 def task_diff(tasks: Sequence[ModuleTask]) -> list[str]:
