@@ -34,8 +34,9 @@ def dropped_entries(module: str, task: ModuleOptions, node: NodeState) -> list[l
     # The module has reported what is wrong with its own input.
     with suppress(NetfilterError, ValueError, KeyError):
         old = recorded_params(module) or last_configuration(StateDir(task.state_dir), module).params or {}
-        record = read_pod_record(module)
-        for name, selector in _dropped(old, task.to_params()) if record else ():
+        # A rollback removes the record. No pod is then known to have its rule.
+        record = read_pod_record(module) or {"exported": {}, "addresses": {}}
+        for name, selector in _dropped(old, task.to_params()):
             exported = map(SelectedPod._make, record["exported"].get(selector, ()))
             addresses = directory_of(node).addresses_of(selector, exported)
             has_rule = not {*addresses}.isdisjoint(record["addresses"].get(selector, ()))

@@ -71,9 +71,9 @@ class Site:
         for name, host in (("web-1", "node1"), ("web-2", "node2"), ("smtp-0", "node1"), ("billing", "node1")):
             self.start(name, host)
         (folder / "site.yml").write_text("[{hosts: nodes, gather_facts: false, roles: [metal.nodenet.node]}]")
-        stack.callback(self._end_services)
+        stack.callback(self.end_services)
 
-    def _end_services(self):
+    def end_services(self):
         for host in self.hosts.values():
             host.status("sh", "-c", f"ip netns pids {host.name} | grep -vx $$ | xargs -r kill")
 
@@ -178,11 +178,17 @@ def test_an_edit_is_judged_and_undone_alone(stack, tmp_path, seed):
     assert site.changes_for(old) == []
 
 
-def test_a_dropped_entry_is_refused_while_its_restarted_pod_has_no_rule(stack, tmp_path):
+@pytest.mark.parametrize("has_record", [True, False])
+def test_a_dropped_entry_is_refused_while_its_restarted_pod_has_no_rule(stack, tmp_path, has_record):
     site, old = Site(stack, tmp_path, shows_names=False), {**SERVICES, "calico_nat_floating_ip_mappings": [MAIL]}
     site.run(old).ok()
     site.restart("smtp-0")
     wait_until(lambda: MAIL["external"] not in site.fleet.saves()["node1"]["ipv4"], "the end of the rule")
+    if not has_record:
+        site.end_services()
+        site.hosts["node1"].exec(sys.executable, "-c", (
+            "from ansible_collections.metal.nodenet.plugins.module_utils.pods.records import write_pod_record\n"
+            "write_pod_record('floating_ip', {})"))
     refused = site.run({**old, "calico_nat_floating_ip_mappings": []})
     assert refused_names(refused)[1] == {MAIL["external"]}
 
@@ -251,7 +257,7 @@ def open_connection(stack, site, client, address, port):
         assert process.stdout.readline()
 
 
-def test_remove_refuses_to_end_services_in_use(stack, tmp_path):
+def test_remove_refuses_toend_services_in_use(stack, tmp_path):
     site = Site(stack, tmp_path)
     site.services["web"] = ["web-1"]
     site.run(SERVICES).ok()
