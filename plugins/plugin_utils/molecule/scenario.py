@@ -140,7 +140,7 @@ class Scenario:
         """Let the review name the changed files that the last playbook has left out."""
         head = self._head
         ran = {Path(name).resolve() for names in head.record.files.values() for name in names}
-        self._files.add_not_run(not_run(self._base.changed_files(), ran, head.settings.playbook, head.project))
+        self._files.add_not_run(not_run(self._base.changed_files(), ran, head.settings, head.project))
 
     def _write(self, checkout: Checkout, hosts: Mapping[str, str], lists: Sequence[str]) -> str:
         """Run the playbook of a checkout on some hosts, each with its Node. Return its output."""

@@ -28,10 +28,12 @@ class ActionModule(ActionBase):
             playbook = OwnPlaybook(own, self._task.get_variable_manager(), self._loader, self._templar)
         for host in hostvars:
             raw = {**hostvars.raw_get(host), "hostvars": hostvars}
-            hosts[host] = read_host(host, raw, with_variables(self._templar, raw))
+            variables = playbook.with_play_variables(host, raw) if playbook else raw
+            hosts[host] = read_host(host, variables, with_variables(self._templar, variables))
             if playbook:
                 hosts[host]["variables"][TRAITS] = playbook.traits(host, raw)
-                hosts[host]["misspelled"] = playbook.without_used(hosts[host]["misspelled"], raw)
+                hosts[host]["misspelled"] = playbook.without_used(
+                    {name: meant for name, meant in hosts[host]["misspelled"].items() if name in raw}, raw)
         if playbook and hosts and (key := playbook.listing_key(hostvars.raw_get(next(iter(hosts))))):
             for read in hosts.values():
                 read["needs_listing"] = key

@@ -21,6 +21,7 @@ from ...common.runtime.private_names import ciphertext_of, inventory_of
 from ...common.runtime.templating import as_template, evaluate, with_variables
 from ...common.variables.play_files import FileText, PlayFiles
 from ...common.variables.references import References
+from ...common.variables.role_defaults import ROLE_DEFAULTS
 from ...common.variables.unknown_variables import without_used
 from ..variables import is_read
 from .playbook_files import files_of, needs_listing
@@ -60,6 +61,19 @@ class OwnPlaybook:
                     "expressions": [self._value(as_template(text), variables) for text in sources.expressions],
                     "mentions": sources.mentions(host)}
         return traits
+
+    def with_play_variables(self, host: str, raw: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the variables of a host with those that only its plays and their roles set.
+
+        The inventory wins, unlike in Ansible. So the checks fail if a play overrules it.
+        """
+        added: dict[str, Any] = {}
+        for play, hosts, _sources in self._plays:
+            if host in hosts:
+                added.update(self._variables(play, inventory_of(self._manager).get_host(host)))
+                for role in play.get_roles():
+                    added.update({**role.vars, **role.get_role_params()})
+        return {**{name: given for name, given in added.items() if (name, given) not in ROLE_DEFAULTS.items()}, **raw}
 
     def listing_key(self, raw: Mapping[str, Any]) -> str:
         """Return ``InventoryHost.needs_listing``, or an empty text. ``raw``: the variables of any host."""

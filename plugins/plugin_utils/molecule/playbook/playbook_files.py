@@ -16,6 +16,7 @@ import yaml
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ...common.variables.play_files import PlayFiles
+from ..settings import Settings
 
 _MODULES = "|".join(MODULE_ORDER)
 #: Matches the name of a role or a module that writes rules, in Python and in git.
@@ -49,20 +50,28 @@ def find_playbooks(top: Path) -> list[Path]:
     return [path for path in writing if not any(path.resolve() in used[other] for other in writing if other != path)]
 
 
-def not_run(changed: Iterable[Path], ran: Collection[Path], playbook: str, project: Path) -> list[str]:
-    """Return the names of the changed playbooks, roles and files of tasks of which no task has run."""
-    used = files_of(Path(playbook)) if playbook else {}
+def not_run(changed: Iterable[Path], ran: Collection[Path], settings: Settings, project: Path) -> list[str]:
+    """Return the names of the changed playbooks, roles and files of tasks that have not run, or not wholly."""
+    used = files_of(Path(settings.playbook)) if settings.playbook else {}
     names = set()
     for path in map(Path.resolve, changed):
-        if role := _role_of(path, project):
-            if not any(file.is_relative_to(role) for file in ran):
-                names.add(f"the role {role.name}")
-        elif path not in ran and "molecule" not in Path(os.path.relpath(path, project)).parts[:1]:
-            entries = _entries_of(path)
-            only_imports = path in used and not any("hosts" in entry for entry in entries) and _is_playbook(path)
-            if not only_imports and (_is_playbook(path) or (entries and path.parent.name in ("tasks", "handlers"))):
-                names.add(os.path.relpath(path, project))
+        name, role = os.path.relpath(path, project), _role_of(path, project)
+        if role and not any(file.is_relative_to(role) for file in ran):
+            names.add(f"the role {role.name}")
+        elif path in ran:
+            if settings.tags or settings.skip_tags or b"notest" in path.read_bytes():
+                names.add(f"the tasks of {name} that tags leave out")
+        elif not name.startswith("molecule/") and _has_tasks(path, is_used=path in used):
+            names.add(name)
     return sorted(names)
+
+
+def _has_tasks(path: Path, is_used: bool) -> bool:
+    """A playbook that the run has read, and that only imports others, has none."""
+    entries = _entries_of(path)
+    if _is_playbook(path):
+        return not is_used or any("hosts" in entry for entry in entries)
+    return bool(entries) and path.parent.name in ("tasks", "handlers")
 
 
 def _role_of(path: Path, project: Path) -> Path | None:

@@ -244,6 +244,19 @@ def test_hosts_that_the_playbook_tells_apart_are_not_alike(tmp_path):
     assert not (tmp_path / "first").exists()
 
 
+@pytest.mark.play
+def test_entries_that_only_a_play_has_are_checked(tmp_path):
+    mappings = [{"external": "{{ address }}", "endpoint": "mail/smtp-0"}]
+    write_files(tmp_path, {
+        "config/settings.yml": {"inventory": "hosts", "playbook": "site.yml"}, "hosts": "node1",
+        "site.yml": [{"hosts": "all", "vars": {"address": "192.0.2.25", "calico_nat_floating_ip_mappings": mappings},
+                      "roles": [{"role": "metal.nodenet.node", "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"],
+                                 "vars": {"node_egress": [{"from": "billing/*", "address": "192.0.2.50"}]}}]}]})
+    directories = {f"MOLECULE_{name}_DIRECTORY": str(tmp_path) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
+    checks = Scenario(directories, print)._plan.checks
+    assert {check.subject for check in checks.all} == {"192.0.2.25", "10.96.0.0/12", "billing/*"}
+
+
 def run_step(folder, step, files, *options):
     """Run the playbook of a step as Molecule does. Return the result, and the text of each case in the JUnit file."""
     write_files(folder, {

@@ -77,8 +77,10 @@ def test_changed_playbooks_and_roles_that_have_not_run_are_named(tmp_path):
     write_files(tmp_path, files)
     ran = {tmp_path / "net.yml", tmp_path / "roles/used/tasks/main.yml"}
     changed = [tmp_path / name for name in files if not name.endswith("main.yml")]
-    assert not_run(changed, ran, str(tmp_path / "site.yml"), tmp_path) == [
-        "other.yml", "tasks/wall.yml", "the role unused"]
+    settings = Settings(playbook=str(tmp_path / "site.yml"))
+    assert not_run(changed, ran, settings, tmp_path) == ["other.yml", "tasks/wall.yml", "the role unused"]
+    assert not_run([tmp_path / "net.yml"], ran, Settings(tags=["nodenet"]), tmp_path) == [
+        "the tasks of net.yml that tags leave out"]
 
 
 def subjects_of(tasks, roles=(), items=None, **variables):
