@@ -68,10 +68,11 @@ class BaseCheckout(Checkout):
         return False
 
     def changed_files(self) -> list[Path]:
-        """Return the files that the working tree has added or changed."""
-        names = (self._git(self._top, "diff", "--name-only", "-z", self.commit, "--")
-                 + self._git(self._top, "ls-files", "-z", "--others", "--exclude-standard")).split("\0")
-        return [self._top / name for name in names if (self._top / name).is_file()]
+        """Return the files that the working tree has added or changed, without those of installed packages."""
+        changed = self._git(self._top, "diff", "--name-only", "-z", self.commit, "--", ":!*ansible_collections/*")
+        added = self._git(self._top, "ls-files", "-z", "--others", "--exclude-standard",
+                          *(f"--exclude={name}/" for name in (".*", "ansible_collections", "site-packages")))
+        return [self._top / name for name in f"{changed}{added}".split("\0") if (self._top / name).is_file()]
 
     def has_other_collection(self) -> bool:
         """Return whether the change installs another version of this collection."""

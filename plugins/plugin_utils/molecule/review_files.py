@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ...module_utils.messages import printable
+from ...module_utils.messages import join_first, printable
 from ..change.judge.verdict import Risk
 from ..change.report.formats import headline_of
 from ..common.report.markdown import FOLD, UNFOLD, as_text, bullets, code_block
@@ -57,8 +57,8 @@ class ScenarioResult(NamedTuple):
         """What stands directly below the title."""
         texts = list(self.writer_changes)
         if self.not_run:
-            texts.append(f"The scenario has not run, and so not tested, these parts of the change: "
-                         f"{', '.join(self.not_run)}. See playbook and tags in settings.yml")
+            texts.append("The scenario has not run, and so not tested, these parts of the change: "
+                         f"{join_first(self.not_run, _MOST_LINES)}. See playbook and tags in settings.yml")
         return _sentences(texts)
 
     @property

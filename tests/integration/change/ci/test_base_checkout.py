@@ -91,3 +91,10 @@ def test_a_change_that_moves_the_settings_has_a_base_with_its_own(tmp_path):
     head = Checkout(top, top, tmp_path / "work", print)
     base = BaseCheckout(head, earlier.commit)
     assert (head.settings.max_hosts, base.settings.max_hosts) == (5, None) and not base.is_before_first_use()
+
+
+def test_what_a_job_installs_is_no_part_of_the_change(tmp_path):
+    base = base_of(tmp_path, SETTINGS, {**SITE, "collections/ansible_collections/a/b/playbooks/c.yml": []})
+    write_files(tmp_path / "repository", {"new.yml": [], ".nodenet-ci/roles/wall/tasks/main.yml": [],
+                                          "venv/lib/site-packages/a/site.yml": []})
+    assert [path.name for path in base.changed_files()] == ["site.yml", "new.yml"]
