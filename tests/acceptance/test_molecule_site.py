@@ -144,3 +144,19 @@ def test_the_example_for_a_scenario_of_your_own(tmp_path):
                         "executor": {"args": {"ansible_playbook": [f"-i{tmp_path}/molecule/default/hosts.yml"]}}}}})
     subprocess.run(["molecule", "test"], cwd=tmp_path, stdin=subprocess.DEVNULL, check=True,
                    env={**os.environ, **dict(zip(["CONTAINERS_CONF"], configuration))})
+
+
+@pytest.mark.timeout(1500)
+def test_a_new_machine_loads_the_image_that_an_earlier_job_has_built(tmp_path):
+    (tmp_path / "packages").write_text("ed\n" + "\n" * (os.getpid() % 1000))
+
+    def build():
+        done = subprocess.run([TOP / "playbooks/molecule/containers/image/build.sh", "bookworm", tmp_path / "packages"],
+                              env={**os.environ, "NODENET_IMAGE_CACHE": str(tmp_path / "cache")}, text=True,
+                              capture_output=True, check=True)
+        subprocess.run(["podman", "rmi", done.stdout.split()[0]], check=True)
+        return done.stderr
+
+    assert "Setting up ed" in build()
+    output = build()
+    assert "loading it from" in output and "Setting up ed" not in output
