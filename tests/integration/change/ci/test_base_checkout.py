@@ -11,6 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule import scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.base import BaseCheckout
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checkout import Checkout
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.task_listing import TaskListing
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 from support.harness.ci_jobs import commit, git
 from support.samples.builders import kubernetes_node, service
@@ -78,9 +79,9 @@ def test_another_version_of_the_collection_is_noticed(tmp_path, version, is_othe
 def test_only_invalid_input_is_a_base_that_cannot_converge(tmp_path, monkeypatch, objects, error):
     base = base_of(tmp_path, {**SETTINGS, **SITE, "cluster.yml": {"kind": "List", "items": objects or [service()]}}, {})
     monkeypatch.setattr(base, "read_hosts", dict)
-    monkeypatch.setattr(scenario, "Export", lambda _items: {}["a bug"])
+    monkeypatch.setattr(scenario, "export_of", lambda _items, _hosts: {}["a bug"])
     with pytest.raises(error):
-        scenario._nodes_of(base)
+        scenario._nodes_of(base, TaskListing(base, None, ()))
 
 
 def test_a_change_that_moves_the_settings_has_a_base_with_its_own(tmp_path):
