@@ -46,9 +46,11 @@ class Connection(NamedTuple):
     destination: str
     before: str
     after: str
+    #: An undo takes the edits back, but not what the cluster has done.
+    is_of_cluster: bool = False
 
 
-CONNECTIONS = [Connection("the Service shop/web", "outside", "10.96.0.80:80", "web-1", "web-2"),
+CONNECTIONS = [Connection("the Service shop/web", "outside", "10.96.0.80:80", "web-1", "web-2", is_of_cluster=True),
                Connection("a pod of the second pool", "job", "203.0.113.10:8080", IS_DROPPED, "192.0.2.11"),
                Connection("the floating IP of web-2", "outside", "192.0.2.25:8080", IS_UNUSED, "web-2"),
                Connection("another port of it", "outside", "192.0.2.25:8081", IS_UNUSED, IS_DROPPED),
@@ -63,7 +65,7 @@ def main() -> None:
     step("1. Create two nodes with pods, a router and a host outside, and write the first rules")
     create_network()
     playbook("site.yml", is_quiet=True)
-    connect(is_changed=False)
+    connect(is_changed=False, has_new_pod=False)
     step("2. Make an edit for each of the four modules. One breaks an expectation, so the review fails")
     edit(WINDOW)
     output = playbook("site.yml", "--check", "-e", "nodenet_dir=refused", fails=True)
@@ -74,7 +76,7 @@ def main() -> None:
     playbook("site.yml", "--check", is_quiet=True)
     playbook("site.yml", "-e", "nodenet_plan=reports/review.json", only_result=True)
     connect(is_changed=True)
-    step("4. Roll back")
+    step("4. Roll back. The edits are undone, and shop/web keeps its present pod")
     playbook("metal.nodenet.rollback", only_result=True)
     connect(is_changed=False)
     step("5. Give shop/web a pod that does not listen. The review passes, but the write tries the connections")
@@ -129,11 +131,12 @@ def playbook(name: str, *options: str, is_quiet: bool = False, fails: bool = Fal
     return done.stdout
 
 
-def connect(is_changed: bool) -> None:
+def connect(is_changed: bool, has_new_pod: bool = True) -> None:
     """Open each connection, and print who answers. Exit if that is not the expected host."""
     print("\nReal connections:")
     for connection in CONNECTIONS:
-        expected = connection.after if is_changed else connection.before
+        is_after = has_new_pod if connection.is_of_cluster else is_changed
+        expected = connection.after if is_after else connection.before
         done = subprocess.run(["ip", "netns", "exec", connection.client, sys.executable, FILES / "service_client.py",
                                f"http://{connection.destination}", "--times=1",
                                f"--timeout={1 if expected in (IS_DROPPED, IS_UNUSED) else 20}"],
