@@ -57,6 +57,7 @@ nav:
           - service_loop_block: modules/service_loop_block.md
           - calico_host_ips: modules/calico_host_ips.md
           - egress_nat: modules/egress_nat.md
+          - ingress_filter: modules/ingress_filter.md
           - Shared options and results: modules/shared.md
       - Roles:
           - node: roles/node/README.md

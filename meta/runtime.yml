@@ -8,6 +8,7 @@ action_groups:
     - calico_masq
     - egress_nat
     - floating_ip
+    - ingress_filter
     - kube_nat_chains
     - service_loop_block
 plugin_routing:
@@ -29,6 +30,8 @@ plugin_routing:
     egress_nat:
       action_plugin: metal.nodenet.kube_nat_chains
     floating_ip:
+      action_plugin: metal.nodenet.kube_nat_chains
+    ingress_filter:
       action_plugin: metal.nodenet.kube_nat_chains
     service_loop_block:
       action_plugin: metal.nodenet.kube_nat_chains

@@ -30,8 +30,10 @@ options:
     description: The modules for O(state=forgotten).
     type: list
     elements: str
-    choices: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips, egress_nat]
-    default: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips, egress_nat]
+    choices: [ingress_filter, kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips,
+              egress_nat]
+    default: [ingress_filter, kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips,
+              egress_nat]
   units:
     description: Whether to manage the systemd units. V(auto) does so if systemd is running.
     type: str

@@ -45,8 +45,10 @@ options:
       - The modules for O(state=forgotten).
     type: list
     elements: str
-    choices: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips, egress_nat]
-    default: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips, egress_nat]
+    choices: [ingress_filter, kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips,
+              egress_nat]
+    default: [ingress_filter, kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips,
+              egress_nat]
     version_added: 0.3.0
 extends_documentation_fragment:
   - metal.nodenet.agent

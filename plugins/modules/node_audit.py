@@ -34,7 +34,7 @@ options:
   modules:
     description:
       - The modules whose rules are compared, each with its options. The keys are V(kube_nat_chains), V(calico_masq),
-        V(floating_ip), V(service_loop_block), V(calico_host_ips) and V(egress_nat).
+        V(floating_ip), V(service_loop_block), V(calico_host_ips), V(egress_nat) and V(ingress_filter).
       - By default, modules and options come from the variables of the role C(metal.nodenet.node). Without the variable
         C(node_calico_nat), Calico's rules are compared if their list is set, or if O(snapshot) has Calico.
     type: dict

@@ -40,7 +40,7 @@ WRITING, INSPECTING, CHANGING, PLUGINS, FILTERS = SECTIONS = (
     "Modules that write rules", "Modules that inspect", "Modules for your own change windows",
     "Inventory and connection", "Filters")
 CALICO_MODULES = ("calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")
-RULE_MODULES = ("kube_nat_chains", *CALICO_MODULES, "egress_nat")
+RULE_MODULES = ("kube_nat_chains", *CALICO_MODULES, "egress_nat", "ingress_filter")
 #: The page with what the rule modules get from doc fragments.
 SHARED = "shared"
 PUBLIC = {WRITING: (*RULE_MODULES, SHARED, "ipvs_cleanup"),
@@ -211,13 +211,14 @@ def _links_to_shared(options: dict[str, Any], own: dict[str, Any]) -> dict[str, 
 
 def _shared_page(documented: dict[str, Any]) -> str:
     """Return the page with the options, notes and results that several rule modules have."""
-    common, calico, *others, egress = (_inherited(name, documented[NAMESPACE + name]) for name in RULE_MODULES)
-    if any(other != calico for other in others) or egress != common or common["attributes"] != calico["attributes"]:
+    common, calico, *others, egress, ingress = (_inherited(name, documented[NAMESPACE + name]) for name in RULE_MODULES)
+    is_alike = all(other == calico for other in others) and egress == ingress == common
+    if not is_alike or common["attributes"] != calico["attributes"]:
         raise SystemExit(f"a module overrides a doc fragment, which docs/modules/{SHARED}.md cannot show")
-    proxy, *of_calico, of_egress = (f"[`{name}`]({name}.md)" for name in RULE_MODULES)
+    proxy, *of_calico, of_egress, of_ingress = (f"[`{name}`]({name}.md)" for name in RULE_MODULES)
     head = [MARK.format(source="plugins/doc_fragments/"), "# Shared options and results",
-            "What the six rule modules have in common.",
-            f"These are {proxy}, {of_egress} and the Calico modules: {', '.join(of_calico)}."]
+            "What the seven rule modules have in common.",
+            f"These are {proxy}, {of_egress}, {of_ingress} and the Calico modules: {', '.join(of_calico)}."]
     of_felix = {name: option for name, option in calico["options"].items() if name not in common["options"]}
     return _joined(head, {
         "Options of all modules": list(_options(_with_details(common["options"], SHARED))),

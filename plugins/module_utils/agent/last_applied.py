@@ -19,8 +19,10 @@ from ..reconcile.states import BESIDE_FELIX, KEPT_INSIDE, ModuleOptions
 from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
 
-#: The modules whose configuration can be stored, in the order in which the node agent runs them.
-MODULE_ORDER = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips", "egress_nat")
+#: The modules whose configuration can be stored, in the order in which the node agent runs them. The filter is first,
+#: so that no port is open while the others are written.
+MODULE_ORDER = ("ingress_filter", "kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block",
+                "calico_host_ips", "egress_nat")
 
 #: A module's parameters, as Ansible validated them. They are stored as JSON.
 Params = dict[str, Any]

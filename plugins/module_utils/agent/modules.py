@@ -10,10 +10,11 @@ from ..felix.floating_ips.module import FLOATING_IP
 from ..felix.host_ips.module import CALICO_HOST_IPS
 from ..felix.masquerade.module import CALICO_MASQ
 from ..felix.service_loops.module import SERVICE_LOOP_BLOCK
+from ..ingress.module import INGRESS_FILTER
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.states import ModuleOptions
 
 #: In the order of ``last_applied.MODULE_ORDER``.
 MODULES: dict[str, ModuleDefinition[ModuleOptions]] = {module.name: module for module in (
-    KUBE_NAT_CHAINS, CALICO_MASQ, FLOATING_IP, SERVICE_LOOP_BLOCK, CALICO_HOST_IPS, EGRESS_NAT)}
+    INGRESS_FILTER, KUBE_NAT_CHAINS, CALICO_MASQ, FLOATING_IP, SERVICE_LOOP_BLOCK, CALICO_HOST_IPS, EGRESS_NAT)}

@@ -18,7 +18,7 @@ from ..reconcile.states import ModuleOptions
 
 
 def has_own_entries(params: Mapping[str, Any]) -> bool:
-    """Return whether there are egress entries, or mappings with a key that goes beyond Felix."""
+    """Return whether there are ingress or egress entries, or mappings with a key that goes beyond Felix."""
     return needs_nodes(params) or _has_key(params, "announce") or _has_key(params, "ports")
 
 
@@ -37,8 +37,14 @@ def has_pod_names(params: Mapping[str, Any]) -> bool:
 
 
 def needs_service(params: Mapping[str, Any]) -> bool:
-    """Return whether entries name pods, or announce addresses."""
-    return has_pod_names(params) or _has_key(params, "announce") or _has_key(params, "announce", "entries")
+    """Return whether entries name pods, announce addresses, or keep clients out."""
+    announces = _has_key(params, "announce") or _has_key(params, "announce", "entries")
+    return has_pod_names(params) or announces or has_filter(params)
+
+
+def has_filter(params: Mapping[str, Any]) -> bool:
+    """Return whether there are ingress entries."""
+    return any("allow" in entry for entry in mappings_among(params.get("entries")))
 
 
 def without_named_pods(options: ModuleOptions) -> ModuleOptions:

@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE
+from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, INGRESS_MODULE
 from ..pods.records import read_pod_record, write_bindings, write_pod_record
 from ..reconcile.announced_addresses import ANNOUNCED, note_addresses, noted_addresses
 from ..reconcile.owner import is_followed_node
@@ -26,7 +26,7 @@ from ..stored.formats import LAST_APPLIED
 from .commit_confirm.guard import configurations_in_force
 from .last_applied import Configuration, refer_to_copy, store_cluster_file
 from .lock import locked
-from .own_entries import has_pod_names
+from .own_entries import has_filter, has_pod_names
 
 if TYPE_CHECKING:
     from ..node_state.state import NodeState
@@ -61,17 +61,22 @@ def names_pods(configuration: Configuration | None) -> bool:
     return configuration is not None and has_pod_names(configuration.params or {})
 
 
+def is_watched(configuration: Configuration) -> bool:
+    """Return whether a service of the node writes the rules of a configuration: for new pods, or after a flush."""
+    return names_pods(configuration) or has_filter(configuration.params or {})
+
+
 def keep_until_reboot(state_dir: StateDir, old: Configuration, configuration: Configuration, options: RunOptions,
                       before_write: Callable[[], None]) -> bool:
-    """Keep a configuration that names pods, or that an undo may need. Return True if pods are new to the follower.
+    """Keep a configuration that is watched, or that an undo may need. Return True if it is new to the follower.
 
     It is for a task without ``remember`` on a node without a last-applied configuration. ``old``: the one in force.
     """
-    has_pods = names_pods(old) or names_pods(configuration)
-    if not (has_pods or options.guard or old.params):
+    has_watcher = is_watched(old) or is_watched(configuration)
+    if not (has_watcher or options.guard or old.params):
         return False
     new = old.without_families(options.families) if options.state == "absent" and options.families else configuration
-    is_new = has_pods and not old.has_same_options(new)
+    is_new = has_watcher and not old.has_same_options(new)
     if options.check_mode:
         return is_new
     if is_new:
@@ -102,10 +107,18 @@ def pod_configurations(state_dir: StateDir) -> list[Configuration]:
             or (configuration.module in in_force and read_pod_record(configuration.module))]
 
 
+def filter_configuration(state_dir: StateDir) -> Configuration | None:
+    """Return that of ``ingress_filter``, if it is in force and has entries. Raises ``StateError``."""
+    configuration = next((stored for stored in configurations_in_force(state_dir) if stored.module == INGRESS_MODULE),
+                         None) or read_unstored(state_dir, INGRESS_MODULE)
+    return configuration if is_watched(configuration) else None
+
+
 def needs_follower(state_dir: StateDir) -> bool:
-    """Return whether rules must follow pods, or neighbours must be kept informed. Raises ``StateError``."""
-    return announces_addresses() or any(names_pods(configuration) or read_pod_record(configuration.module).get("held")
-                                        for configuration in pod_configurations(state_dir))
+    """Return whether the node has pods to follow, addresses to announce or a filter to keep. Raises ``StateError``."""
+    return announces_addresses() or filter_configuration(state_dir) is not None or any(
+        names_pods(configuration) or read_pod_record(configuration.module).get("held")
+        for configuration in pod_configurations(state_dir))
 
 
 def announces_addresses() -> bool:

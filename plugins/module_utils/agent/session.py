@@ -54,8 +54,8 @@ from .option_changes import configured_changes, given_changes, option_changes, w
 from .pod_entries import (
     POD_MODULES,
     between_pod_updates,
+    is_watched,
     keep_until_reboot,
-    names_pods,
     read_rules_with_pods,
     read_unstored,
     record_pods,
@@ -290,7 +290,7 @@ class _Session:
             raise StateError(f"the changes were judged with the objects of {judged}, which the run would no longer "
                              "use. Nothing was written. Run it again")
         self._state_dir.check_versions()
-        if self._options.remember or names_pods(self._configuration):
+        if self._options.remember or is_watched(self._configuration):
             check_agent(self._state_dir)
         if self._is_guarded:
             _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
@@ -406,7 +406,7 @@ class _Session:
             return False
         if not options.check_mode:
             # The follower can write the rules for other entries before the run is rolled back.
-            kind = runs.RULES if names_pods(self._in_force) or names_pods(configuration) else runs.OPTIONS
+            kind = runs.RULES if is_watched(self._in_force) or is_watched(configuration) else runs.OPTIONS
             self._before_write(runs.OBJECTS if self._stored.has_same_options(configuration) else kind)
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True

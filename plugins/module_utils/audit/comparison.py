@@ -25,7 +25,7 @@ from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..kube_proxy.other_proxies import other_proxies
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
-from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.own_table import EGRESS_MODULE, INGRESS_MODULE, OWN_LISTS
 from ..node_state.state import NodeState
 from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.context import RunContext
@@ -134,7 +134,7 @@ class Comparison(NamedTuple):
     def _context(self, node: NodeState) -> RunContext:
         if self.module is KUBE_NAT_CHAINS:
             return audit_context(self.params, self.module.tables, node, PROXY_CHAINS)
-        if self.module.name == EGRESS_MODULE:
+        if self.module.name in OWN_LISTS:
             return RunContext(self.params, self.module.tables, node)
         return calico_context(self.params, self.module.tables, node, self.objects or ())
 
@@ -160,6 +160,10 @@ class Comparison(NamedTuple):
 
             return Compared(compare_egress(self.detect(context), context,
                                            lambda found: self._run(found, context, changing).result))
+        if self.module.name == INGRESS_MODULE:
+            from .ingress import with_open_ports
+
+            return Compared(with_open_ports(self._run(self.detect(context), context, changing).result, context))
         is_managed = bool(earlier_runs_on(self.module.name, node).params)
         if self._is_default_calico and not is_managed and not expects_calico(context):
             warnings.append(CALICO_NOT_FOUND.message(

@@ -36,7 +36,7 @@ from ..netfilter.errors import BackendError, NetfilterError, SaveFormatError
 from ..netfilter.kernel.backend import merge_backends
 from ..netfilter.kernel.iptables import base_name
 from ..netfilter.model import FAMILIES, IPV4
-from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.own_table import OWN_LISTS
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.rules.save_format import Dump
 from ..netfilter.saved.native_tables import undecoded_chains
@@ -100,7 +100,7 @@ def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[R
 
 def _lacking_rules_of_entries(comparison: Comparison, node: NodeState) -> str:
     reason = _lacking_own_table(comparison, node)
-    if reason or comparison.module.name == EGRESS_MODULE:
+    if reason or comparison.module.name in OWN_LISTS:
         return reason
     return _lacking_calico_rules(comparison, node) or _converted_calico_rules(comparison, node)
 
@@ -111,7 +111,7 @@ def _lacking_own_table(comparison: Comparison, node: NodeState) -> str:
     if isinstance(params, FloatingIPOptions):
         is_needed = any(mapping.get(key) for mapping in mappings_among(params.mappings) for key in MAPPING_KEYS)
     else:
-        is_needed = comparison.module.name == EGRESS_MODULE
+        is_needed = comparison.module.name in OWN_LISTS
     is_partial = isinstance(node, SavedState) and node.has_only_some_nft_tables()
     if not is_needed or OWN_TABLE in node.table_names() or (node.has(NFT_TABLES) and not is_partial):
         return ""

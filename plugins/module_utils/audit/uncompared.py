@@ -12,7 +12,7 @@ from ..felix.options import FloatingIPOptions
 from ..finding import WARNING, Code, Finding
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import FELIX_PROGRAMS
-from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, TABLE, part_of
+from ..netfilter.nftables.own_table import FLOATING_IP_MODULE, OWN_LISTS, TABLE, part_of
 from ..node_state.state import NodeState
 from .comparison import Comparison
 
@@ -20,7 +20,7 @@ OWN_RULES_NOT_COMPARED = Code(
     "own-rules-not-compared", WARNING, "the node has rules in the table `nodenet` that the variables do not describe",
     "Set the variable that the message names. With an empty list of entries, the next write removes these rules",
     whole_node=True)
-_VARIABLES = {FLOATING_IP_MODULE: "calico_nat_floating_ip_mappings", EGRESS_MODULE: "node_egress"}
+_VARIABLES = {FLOATING_IP_MODULE: "calico_nat_floating_ip_mappings", **OWN_LISTS}
 
 
 def uncompared_parts(node: NodeState, comparisons: Sequence[Comparison]) -> Iterator[Finding]:

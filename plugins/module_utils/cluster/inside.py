@@ -64,7 +64,7 @@ class FoundInside(NamedTuple):
 
     #: The networks of pods that this node shows, by their source.
     networks: Mapping[str, Sequence[str]] = {}
-    #: What each host of the play shows, by its name in the inventory. Empty if the objects have Nodes.
+    #: What each host of the play shows, by its name in the inventory. See ``inside/detect.py`` for which.
     hosts: Mapping[str, ClusterAddresses] = {}
     #: Which of Node and IPPool the objects had.
     kinds: Sequence[str] = ()
@@ -94,11 +94,12 @@ class FoundInside(NamedTuple):
                               "kinds": list(self.kinds)}}
 
 
-def unknown_pods_error(place: str, family: str, address: str = "") -> ValueError:
-    """Return the error for an entry that would also translate connections to pods. ``address``: such a pod."""
+def unknown_pods_error(place: str, family: str, address: str = "", is_filter: bool = False) -> ValueError:
+    """Return the error for an entry that would treat pods as hosts outside. ``address``: such a pod."""
     lack = f"no known network of pods has {address}" if address else f"no {family} network of pods is known"
-    return ValueError(f"{place}: {lack}, so connections to other pods would get this source, too. Give a cluster with "
-                      "the Nodes and their podCIDRs, or with Calico's IPPools, or set pod_networks")
+    effect = "that pod would be kept out" if is_filter else "connections to other pods would get this source, too"
+    return ValueError(f"{place}: {lack}, so {effect}. Give a cluster with the Nodes and their podCIDRs, or with "
+                      "Calico's IPPools, or set pod_networks")
 
 
 def check_sources(place: str, sources: Sequence[str], inside: ClusterAddresses, context: RunContext) -> None:

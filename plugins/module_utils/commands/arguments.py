@@ -9,10 +9,12 @@ from typing import Any
 
 from ..egress.options import EgressOptions
 from ..felix.options import FloatingIPOptions, HostIPOptions, MasqueradeOptions, ServiceLoopOptions
+from ..ingress.options import IngressOptions
 from ..kube_proxy.arguments import ProxyParams
 
 #: The keyword arguments of ``AnsibleModule`` by module.
 ARGUMENTS: dict[str, dict[str, Any]] = {
+    "ingress_filter": IngressOptions.module_arguments(),
     "kube_nat_chains": ProxyParams.module_arguments(),
     "calico_masq": MasqueradeOptions.module_arguments(),
     "floating_ip": FloatingIPOptions.module_arguments(),

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache, partial
@@ -49,13 +49,18 @@ def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOp
             node.facts[ADDED_ADDRESSES] = lru_cache(partial(_added_addresses, definition.name, task, node))
 
 
+def last_entries(module: str, state_dir: str) -> Sequence[Mapping[str, Any]] | None:
+    """Return the option ``entries`` of the last run; None if it is unknown. Raises ``NetfilterError``."""
+    return (recorded_params(module) or last_configuration(StateDir(state_dir), module).params or {}).get("entries")
+
+
 def _last_egress_entries(task: ModuleOptions, node: NodeState) -> Mapping[str, str]:
     """Return the address of each entry of the last run, in their order; none if they are unknown."""
     from ..egress.entries import addresses_by_name, read_entries
 
     with suppress(NetfilterError, ValueError):
-        last = recorded_params(EGRESS_MODULE) or last_configuration(StateDir(task.state_dir), EGRESS_MODULE).params
-        return addresses_by_name(read_entries((last or {}).get("entries") or (), []), task.families or node.families())
+        entries = read_entries(last_entries(EGRESS_MODULE, task.state_dir) or (), [])
+        return addresses_by_name(entries, task.families or node.families())
     return {}
 
 

@@ -21,7 +21,7 @@ from ..cluster.input import with_one_file
 from ..felix import names
 from ..felix.detect.rules_on_node import iptables_chains, nftables_tables
 from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.own_table import EGRESS_MODULE, PREFIXES, part_of
+from ..netfilter.nftables.own_table import OWN_LISTS, PREFIXES, part_of
 from ..option_table import is_set
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import PlanSummary
@@ -39,7 +39,7 @@ _ENTRY_CHAINS = {"calico_masq": names.NAT_OUTGOING, "floating_ip": names.FIP_DNA
                  "service_loop_block": names.CIDR_BLOCK}
 #: The variable with the entries of each module.
 _LISTS = {"calico_masq": "calico_nat_masq_pools", "floating_ip": "calico_nat_floating_ip_mappings",
-          "service_loop_block": "calico_nat_service_loop_block_cidrs", EGRESS_MODULE: "node_egress"}
+          "service_loop_block": "calico_nat_service_loop_block_cidrs", **OWN_LISTS}
 _Definition = ModuleDefinition[ModuleOptions]
 
 

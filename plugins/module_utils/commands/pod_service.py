@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Starts ``nodenet.pyz follow --pods`` on a node whose entries name pods. It ends by itself with the last of them.
+"""Starts ``nodenet.pyz follow --pods`` on a node whose entries need it. It ends by itself with the last of them.
 
 Each command that can add such an entry calls this: a task, a role's write, a rollback, and the restore at boot, which
 comes before the kubelet. So the service is a transient unit, and there is no file to install or to roll back.
@@ -25,8 +25,9 @@ from .node_agent import install
 
 #: Only the program gets SIGTERM, so that a command that writes rules can finish. A tool that hangs is ended first.
 #: The weight lets it overtake the container runtime on a busy node.
-_PROPERTIES = ("Description=Let floating IPs and egress entries follow the pods of this node", "Restart=on-failure",
-               "RestartSec=2", "KillMode=mixed", "WatchdogSec=120", "OOMScoreAdjust=-900", "CPUWeight=1000")
+_PROPERTIES = ("Description=Let entries follow the pods of this node, and keep its ingress filter",
+               "Restart=on-failure", "RestartSec=2", "KillMode=mixed", "WatchdogSec=120",
+               "OOMScoreAdjust=-900", "CPUWeight=1000")
 #: Seconds to wait for the first update of the service, and for its end.
 _START_TIME, _END_TIME = 30.0, 3.0
 _RETRY_SECONDS = 0.02
@@ -48,7 +49,7 @@ def follow_pods_if_needed(path: str, warn: Callable[[str], None]) -> None:
         try:
             _start(state_dir)
         except NetfilterError as error:
-            warn(f"the entries do not follow their pods, except by healing: {error}")
+            warn(f"the entries do not follow their pods, and a flush is not undone, except by healing: {error}")
 
 
 def _start(state_dir: StateDir) -> None:

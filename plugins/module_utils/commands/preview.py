@@ -26,7 +26,7 @@ from ..kube_proxy.service_edits import service_edits
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import DesiredState
-from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.own_table import OWN_LISTS
 from ..node_state.check_mode import CheckModeState
 from ..node_state.from_files import SavedState
 from ..node_state.parts.host import earlier_runs_fact
@@ -156,7 +156,7 @@ class _Preview:
     def settle(self, module: Module) -> RunResult:
         """Give the assumed state the module's rules for the present objects."""
         params: Any = module.options.from_params(self._request.modules[module.name], check_mode=True)
-        if module.name == EGRESS_MODULE:
+        if module.name in OWN_LISTS:
             # The pods that come or go are no loss. The traces of the other modules have the node's present entries.
             return RunResult(PlanSummary())
         if not params.cluster:

@@ -20,6 +20,10 @@ def definition_of(name: str) -> Any:
     if name == "egress_nat":
         from ..egress.module import EGRESS_NAT
         return EGRESS_NAT
+    if name == "ingress_filter":
+        from ..ingress.module import INGRESS_FILTER
+
+        return INGRESS_FILTER
     from ..felix.entries.task import with_single_entries
     if name == "calico_masq":
         from ..felix.masquerade.entries import MASQUERADE_ENTRIES

@@ -28,6 +28,7 @@ from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import text_of
 from ..messages import first_names, printable
 from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES
 from ..netfilter.plan.client_blocks import BypassWarning
 from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import OFFER, RunContext
@@ -56,7 +57,8 @@ if TYPE_CHECKING:
 #: Only in the result of a step: see ``Detection.origins``.
 ORIGINS = "nodenet_origins"
 _KINDS_OF_ENTRIES = {"calico_masq": EffectKind.POOL, "floating_ip": EffectKind.FLOATING_IP,
-                     "service_loop_block": EffectKind.BLOCKED_RANGE, "egress_nat": EffectKind.EGRESS}
+                     "service_loop_block": EffectKind.BLOCKED_RANGE, "egress_nat": EffectKind.EGRESS,
+                     INGRESS_MODULE: EffectKind.INGRESS}
 
 
 class OpenResult:
@@ -67,8 +69,11 @@ class OpenResult:
         #: The comparison of the module's own rules, if :meth:`complete` has needed it.
         self.compared: ComparedRows | None = None
 
-    def complete(self, module: str, traffic: TrafficEffects | None) -> dict[str, Any]:
-        """Return what ``module_result`` would have returned. Without ``traffic``, compare the module's own rules."""
+    def complete(self, module: str, traffic: TrafficEffects | None, of_filter: OpenResult | None) -> dict[str, Any]:
+        """Return what ``module_result`` would have returned. Without ``traffic``, compare the module's own rules.
+
+        ``of_filter``: the result of ``ingress_filter``, if the same run changes its rules.
+        """
         # A run without changes loads no code that compares traffic.
         from ..reconcile.frontend_harms import frontend_harms
 
@@ -77,11 +82,11 @@ class OpenResult:
         hashes = (summary.own_sha256() if summary.own_sha256 else summary.sha256
                   for summary in (plan.summary() for plan in result.plans))
         with self.context.timer.phase("traffic"):
-            harms = frontend_harms(module, result.plans, self.context)
+            harms = frontend_harms(module, result.plans, self.context, of_filter.result.plans if of_filter else ())
         admits = any(harm.kind == BLOCKED_CLIENTS for harm in harms)
         warnings = [warning for warning in self.context.warnings if not (admits and isinstance(warning, BypassWarning))]
         return {**result.to_json(findings_of(module, result)), **_controller_fields(self.context),
-                OWN_SHA256: "".join(hashes), HARMS: list(map(list, harms)),
+                OWN_SHA256: "".join(hashes), HARMS: [*self.context.reviewed.get(HARMS, ()), *map(list, harms)],
                 WARNINGS: [printable(text_of(warning)) for warning in warnings]}
 
     def _own_traffic(self) -> TrafficEffects:
@@ -107,7 +112,7 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
         params["remember"] = params["remember"] or _updates_stored(definition.name, params)
         result = _run(definition, params, module.check_mode, warnings)
         writes = params["state"] in ("present", "absent") and not (module.check_mode or params["saves"])
-        if writes and definition.name in POD_MODULES:
+        if writes and definition.name in PREFIXES:
             follow_pods_if_needed(params["state_dir"], warnings.append)
         return result
 
@@ -173,7 +178,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
     context.has_verdict = open_results is not None
-    context.check_harm = partial(_refuse_harm, options, open_results is None)
+    context.check_harm = partial(_refuse_harm, definition.name, options, open_results is None)
     offer_last_rules(definition, options, context.node, is_step=open_results is not None)
     effects: dict[str, Any] = {}
     try:
@@ -185,6 +190,7 @@ def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], ch
             context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
         if open_results is None:
             effects = _entry_effects(definition.name, result, context)
+        context.reviewed = _ingress_fields(definition.name, result, context)
         if options.state == "absent" and params.get("services"):
             from ..kube_proxy.unnamed_services import unnamed_removals
 
@@ -214,8 +220,13 @@ def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions
     return result
 
 
-def _refuse_harm(options: ModuleOptions, is_own_task: bool, plan: RunPlan, context: RunContext) -> None:
+def _refuse_harm(module: str, options: ModuleOptions, is_own_task: bool, plan: RunPlan, context: RunContext) -> None:
     """Raise ``NetfilterError`` for what a user's task refuses. A role has the verdict for that."""
+    if module == INGRESS_MODULE:
+        from . import ingress_harms
+
+        ingress_harms.refuse_harm(plan, context, is_own_task)
+        return
     if options.default_refusal is not None:
         # A run without changes loads no code that compares traffic.
         from .default_refusal import refuse_harm
@@ -228,8 +239,20 @@ def _refuse_harm(options: ModuleOptions, is_own_task: bool, plan: RunPlan, conte
         refuse_answered(options, own_plans, context)
 
 
+def _ingress_fields(module: str, result: RunResult, context: RunContext) -> dict[str, Any]:
+    """After a flush, an edit can change only the stored list."""
+    is_edit = context.options.check_mode and result.plans and (result.changed or result.remembered)
+    if module != INGRESS_MODULE or not is_edit:
+        return {}
+    from .ingress_harms import reviewed_fields
+
+    with context.timer.phase("traffic"):
+        return reviewed_fields(result.plans[0], context)
+
+
 def _controller_fields(context: RunContext) -> dict[str, Any]:
-    fields = {OFFER: context.offer, **{name: list(context.node.facts.get(name, ())) for name in (LEFT_OUT, DROPPED)}}
+    fields = {OFFER: context.offer, **context.reviewed,
+              **{name: list(context.node.facts.get(name, ())) for name in (LEFT_OUT, DROPPED)}}
     return {name: value for name, value in fields.items() if value}
 
 

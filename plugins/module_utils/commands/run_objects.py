@@ -11,12 +11,12 @@ from typing import Any
 
 from ..agent.earlier_runs import last_configuration
 from ..agent.followed_input import input_for_check, may_be_followed
-from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import items_in, other_readable_params, recorded_params
 from ..cluster.input import cluster_objects, with_inline_services, with_one_file
 from ..expectations.layout import RunObjects
 from ..node_state.state import NodeState
 from ..reconcile.definition import ModuleDefinition
+from ..reconcile.owner import SERVICE_MODULE
 from ..reconcile.states import ModuleOptions
 from ..state_dir import StateDir
 
@@ -34,7 +34,7 @@ def objects_of_run(node: NodeState, definition: ModuleDefinition[ModuleOptions],
 
 
 def _with_last_run(task: ModuleOptions, params: Mapping[str, Any], has_services: bool) -> RunObjects:
-    stored = last_configuration(StateDir(task.state_dir), MODULE_ORDER[0])
+    stored = last_configuration(StateDir(task.state_dir), SERVICE_MODULE)
     has_earlier_run = bool(stored.params or recorded_params(stored.module))
     last = other_readable_params(replace(task, cluster=None), stored)
     objects = RunObjects((), None, has_earlier_run, lacks_old_objects=has_services and not last)

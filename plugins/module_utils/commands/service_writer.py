@@ -37,8 +37,9 @@ def is_kept_by_proxy(steps: Sequence[Mapping[str, Any]], state_dir: StateDir) ->
 
 def note_writer_change(steps: Sequence[Mapping[str, Any]], results: Mapping[str, dict[str, Any]],
                        open_results: Mapping[str, OpenResult]) -> None:
-    """Add the change to the result of the first module. ``open_results``: those of the modules with other rules."""
-    first = next((step for step in steps if step["module"] in MODULE_ORDER), None)
+    """Add the change to the result for Services, or else to the first one. ``open_results``: those with other rules."""
+    first = min((step for step in steps if step["module"] in MODULE_ORDER), default=None,
+                key=lambda step: step["module"] != SERVICE_MODULE)
     if first is None or first["name"] not in results or results[first["name"]].get("failed"):
         return
     leaves = any(step["module"] == "persist_rules" and step["options"].get("leave_to_owner") for step in steps)

@@ -23,11 +23,11 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER, has_configuration
-from ..agent.pod_entries import POD_MODULES
 from ..finding import text_of
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
+from ..netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES
 from ..reconcile.context import WriteNeeded
 from ..reconcile.node_harm import HARMS
 from ..reconcile.owner import SERVICE_MODULE, is_followed_node
@@ -136,7 +136,7 @@ def _unmanaged_warnings(module: AnsibleModule, steps: Sequence[_Step],
 
 def _follow_pods(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:
     """Start the service for the entries that a real run has written, or has found in place."""
-    for step in (step for step in steps if step["module"] in POD_MODULES and not step["options"].get("saves")):
+    for step in (step for step in steps if step["module"] in PREFIXES and not step["options"].get("saves")):
         if not results.get(step["name"], _FAILED).get("failed"):
             follow_pods_if_needed(step["options"].get("state_dir") or DEFAULT_PATH,
                                   results[step["name"]].setdefault(WARNINGS, []).append)
@@ -275,7 +275,8 @@ class _StepsRun:
         edits = edits_in(self.results)
         for module, result in self._open_results.items():
             traffic = traffic_of_module(outlook, module) if outlook and module in edits else None
-            completed, is_error = outcome_of(partial(result.complete, module, traffic), {})
+            completed, is_error = outcome_of(partial(result.complete, module, traffic,
+                                                     self._open_results.get(INGRESS_MODULE)), {})
             self.results[module] = {**completed, **_FAILED} if is_error else completed
 
     def _outlook_of_one(self, name: str, modules: Sequence[_Step], request: Mapping[str, Any]) -> _Result | None:

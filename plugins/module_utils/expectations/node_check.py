@@ -257,7 +257,9 @@ class NodeCheck:
             pods.update(filter(as_address, layout.pods_on(self._node)))
             arriving = {address for target in self._arriving for address in target.addresses}
             pods.update(arriving.difference(self._view.addresses, self._floating_ips))
-        rules = FamilyRules(node, (change.before, change.after), self._request.sysctls, of_family(sorted(pods), family),
+        after = change.after.filtered()
+        sides = after if change.before is change.after else change.before.filtered(), after
+        rules = FamilyRules(node, sides, self._request.sysctls, of_family(sorted(pods), family),
                             layout.node_addresses(self._node))
         return FamilyTracer(rules, layout, self._node, node.read(NODE_LISTENERS), self._began,
                             self._request.without_pods, self._request.ended_pods)

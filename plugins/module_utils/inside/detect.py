@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The step of ``egress_nat`` and ``floating_ip`` that finds what is inside the cluster, and checks that it is enough.
+"""The step of the modules with an own part that finds what is inside the cluster, and checks that it is enough.
 
 The option ``run_addresses`` has what only the controller knows:
 
@@ -11,6 +11,8 @@ The option ``run_addresses`` has what only the controller knows:
 ``inventory``   the names of all further hosts. One that an earlier play had stays a node until it leaves the inventory
 ``pods``        the addresses of some exported pods
 ==============  =====================================================================================================
+
+If the objects have Nodes, only ``ingress_filter`` gets hosts: those that have not joined yet.
 """
 
 from __future__ import annotations
@@ -46,6 +48,8 @@ class SourceEntry(NamedTuple):
     destinations: Sequence[str] = ()
     #: False if it needs no network of pods while the run knows no pod.
     needs_network: bool = True
+    #: True for the entries of ``ingress_filter``. They choose no source, but keep out the pods that are unknown.
+    is_filter: bool = False
 
 
 def shown_by_host(node: NodeState) -> ClusterAddresses:
@@ -84,7 +88,7 @@ def _problem(entry: SourceEntry, inside: ClusterAddresses, pods: Sequence[Sequen
         for pod in pods:
             addresses = [address for address in pod if family_of(address) == family]
             if addresses and not any(map(inside.has_pod, addresses)):
-                return str(unknown_pods_error(entry.place, family, addresses[0]))
+                return str(unknown_pods_error(entry.place, family, addresses[0], entry.is_filter))
     return str(unknown_pods_error(entry.place, entry.families[0])) if entry.needs_network and not known else ""
 
 
@@ -101,7 +105,7 @@ class _Search:
         self.pods = [*local_pods(self._node), *([address] for address in self._of_run.get("pods", ()))]
         kinds = sorted(kinds_read(self._objects) & {_POOL})
         has_nodes = not missing_kinds(self._objects, [_NODE])
-        hosts = {} if has_nodes else self._hosts()
+        hosts = {} if has_nodes and not entries[0].is_filter else self._hosts()
         nodes = ClusterAddresses.of(self._objects).joined(hosts.values()).nodes
         evidence = PodEvidence(self._objects, self._given, nodes, self._of_run.get("pods", ()))
         self._by_family = {family: NodeNetworks(self._node, family, evidence) for family in self._families}
@@ -174,7 +178,8 @@ class _Search:
                 networks = own.in_family(family).pods
                 reaches_pods = not entry.destinations or any(covers(entry.destinations, text) for text in networks)
                 if networks and reaches_pods and not self._by_family[family].of_whole_cluster(networks):
-                    return [f"{entry.place}: only the {family} networks of single nodes are known. Connections to the "
-                            "pods of any other node, such as a new one, get this source until the next run. Set "
-                            "pod_networks to the network of all pods"]
+                    effect = ("The pods of any other node, such as a new one, are kept out" if entry.is_filter else
+                              "Connections to the pods of any other node, such as a new one, get this source")
+                    return [f"{entry.place}: only the {family} networks of single nodes are known. {effect} until the "
+                            "next run. Set pod_networks to the network of all pods"]
         return []

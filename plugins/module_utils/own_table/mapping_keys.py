@@ -73,13 +73,17 @@ def read_keys(item: FieldReader, raw: Mapping[str, Any]) -> MappingKeys:
     given = raw.get("ports")
     if given == []:
         raise item.error("ports", given, "names no port. To open all ports, leave out this key")
-    ports = None if given is None else joined_ports(
-        _read_ports(item, f"ports[{index}]", value)
-        for index, value in enumerate(given if isinstance(given, list) else [given]))
+    ports = None if given is None else read_ports(item, given)
     return MappingKeys(announce, outgoing, ports, ClusterAddresses(*map(tuple, raw.get("inside") or ())))
 
 
-def _read_ports(item: FieldReader, field: str, value: object) -> PortRange:
+def read_ports(item: FieldReader, given: object) -> tuple[PortRange, ...]:
+    """Return the value of a key ``ports``, sorted and joined. Raises :class:`ObjectError`."""
+    return joined_ports(_read_range(item, f"ports[{index}]", value)
+                        for index, value in enumerate(given if isinstance(given, list) else [given]))
+
+
+def _read_range(item: FieldReader, field: str, value: object) -> PortRange:
     match = _port(str(value).strip().lower())
     if match and 0 < int(match[1]) <= int(match[2] or match[1]) < 65536:
         return PortRange(match[3] or "tcp", int(match[1]), int(match[2] or match[1]))

@@ -29,21 +29,23 @@ from .whole_run import JointChange
 
 #: The modules that have frontends, each with the nftables tables that it must know whole.
 TABLES_OF_FRONTENDS = {"kube_nat_chains": ("kube-proxy",), "floating_ip": ("kube-proxy", "calico")}
-_REMEDY = "To keep them out, also drop them in chain PREROUTING of table raw"
+_REMEDY = "To keep them out, give these ports an entry in node_ingress"
 
 
-def frontend_harms(module: str, plans: Sequence[DataplanePlan], context: RunContext) -> list[NodeHarm]:
-    """Return the harms of a module's plans."""
+def frontend_harms(module: str, plans: Sequence[DataplanePlan], context: RunContext,
+                   of_filter: Sequence[DataplanePlan]) -> list[NodeHarm]:
+    """Return the harms of a module's plans. ``of_filter``: those of ``ingress_filter``, which is written first."""
     if module not in TABLES_OF_FRONTENDS or context.options.state != "present" or not any(plans):
         return []
     harms: list[NodeHarm] = []
     # The comparison of traffic reads the same rules, and reports its failure.
     with suppress(NetfilterError):
         joint = JointChange(context.node, TABLES_OF_FRONTENDS[module])
-        for plan in plans:
+        for plan in (*of_filter, *plans):
             joint.follow(plan)
         for change in joint.changes:
-            harms += _admitted_clients(with_surroundings(change, context.node))
+            filtered = change._replace(before=change.before.filtered(), after=change.after.filtered())
+            harms += _admitted_clients(with_surroundings(filtered, context.node))
         for change in joint.changes if context.node.is_live else ():
             harms += _taken_from_hosts(change)
     return harms

@@ -9,7 +9,7 @@ import os
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from ipaddress import ip_address
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import list_flows
@@ -113,7 +113,8 @@ def _listeners_of_ansible(node: NodeState, connection: Mapping[str, Any]) -> lis
     addresses = [address for address in node.addresses() if not address.startswith("127.") and address != "::1"]
     port = int(connection["port"])
     # The session also knows what SSH's configuration, a name server or a router has made of the inventory's values.
-    for host, its_port in (_ssh_server(), (connection["host"], port)):
+    session = ssh_session()
+    for host, its_port in (session.used if session else ("", 0), (connection["host"], port)):
         with suppress(ValueError):
             if (address := parse_address(host).text) in addresses:
                 addresses, port = [address], int(its_port)
@@ -126,8 +127,18 @@ def _listeners_of_ansible(node: NodeState, connection: Mapping[str, Any]) -> lis
     return served or (ends if len(ends) == 1 else [])
 
 
-def _ssh_server() -> tuple[str, str]:
-    """Return where the SSH session has gone to, or empty texts. After sudo, only an ancestor has its variable."""
+class SshSession(NamedTuple):
+    """The connection in which this process runs."""
+
+    client: str
+    #: The address that the SSH server sees.
+    server: str
+    #: The address and port that the client has used.
+    used: tuple[str, int]
+
+
+def ssh_session() -> SshSession | None:
+    """Return None if this process is in no SSH session. After sudo, only an ancestor has its variable."""
     process = read_process(os.getpid())
     for _level in range(_MOST_ANCESTORS):
         if process is None:
@@ -136,15 +147,17 @@ def _ssh_server() -> tuple[str, str]:
             for variable in file.read().split(b"\0"):
                 if variable.startswith(b"SSH_CONNECTION="):
                     client, client_port, address, port = variable.decode().partition("=")[2].split()
-                    return _before_translation((client, int(client_port)), (address, int(port)))
+                    client, address = (text.partition("%")[0] for text in (client, address))
+                    return SshSession(client, address,
+                                      _before_translation((client, int(client_port)), (address, int(port))))
         process = read_process(process.parent)
-    return "", ""
+    return None
 
 
-def _before_translation(client: tuple[str, int], server: tuple[str, int]) -> tuple[str, str]:
+def _before_translation(client: tuple[str, int], server: tuple[str, int]) -> tuple[str, int]:
     """Return the address and port that a client has used, if a rule such as ``REDIRECT`` has changed them."""
     with suppress(NetfilterError, ValueError):
         flows = list_flows(str(family_of(server[0])), ip_address(client[0]).packed)
         server = next((flow.destination for flow in flows
                        if (flow.reply_source, flow.reply_destination) == (server, client)), server)
-    return server[0], str(server[1])
+    return server

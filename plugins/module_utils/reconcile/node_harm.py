@@ -16,6 +16,8 @@ BRIDGE, EXTERNAL_IP, OLDER, BLOCKED_CLIENTS = "bridge", "external IP", "older-ob
 LOCALHOST_PORTS = "localhost-node-ports"
 #: An edit drops the entry of a pod that has no rule yet. It is also the key of ``dropped_entries`` in a result.
 DROPPED = "nodenet_dropped"
+#: An edit of an ingress entry lets more clients in, or keeps out one that has a tracked connection.
+OPENED, KEPT_OUT = "opened ports", "clients kept out"
 #: Another machine answers for an address that the node would announce. The controller finds it, from all nodes.
 ANSWERED = "answered address"
 
@@ -31,6 +33,13 @@ class NodeHarm(NamedTuple):
     identity: str = ""
     #: False if the rules cannot be evaluated.
     is_certain: bool = True
+    #: What shows the harm now. It can differ between a plan and its write.
+    evidence: str = ""
+
+    @property
+    def text(self) -> str:
+        """The reason with its evidence."""
+        return f"{self.reason}: {self.evidence}" if self.evidence else self.reason
 
 
 def harms_in(result: Mapping[str, Any]) -> list[NodeHarm]:

@@ -14,6 +14,7 @@ from ..netfilter.kernel.backend import merge_backends
 from ..netfilter.kernel.iptables import NFT
 from ..netfilter.model import Tables
 from ..netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
+from ..netfilter.nftables.own_table import INGRESS_MODULE, part_of, without_filter
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.nftables.spelling import without_counts
 from ..node_state.state import NodeState
@@ -33,8 +34,10 @@ def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ())
         if not error.missing:
             raise
         tables, native = {}, {}
-    return RuleSet(family, {**tables, **nftables_tables(node, family, [OWN_TABLE])},
-                   Addresses.of_node(node, family, addresses), node.find_set, native=native)
+    own = nftables_tables(node, family, [OWN_TABLE])
+    rules = RuleSet(family, {**tables, **own}, Addresses.of_node(node, family, addresses), node.find_set, native=native)
+    rules.filter = part_of(node.table(family, OWN_TABLE), INGRESS_MODULE) if own else None
+    return rules
 
 
 def nftables_tables(node: NodeState, family: str, names: Iterable[str]) -> dict[str, NftTable]:
@@ -44,7 +47,7 @@ def nftables_tables(node: NodeState, family: str, names: Iterable[str]) -> dict[
         with suppress(NetfilterError):
             table = node.table(family, name) if name in node.table_names() else None
             if table:
-                tables[name] = for_trace(table)
+                tables[name] = for_trace(without_filter(table) if name == OWN_TABLE else table)
     return tables
 
 

@@ -14,7 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from ..netfilter.kernel.programs import FELIX_PROGRAMS, PROXY_PROGRAMS, OtherProgram, describe
-from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.own_table import OWN_LISTS
 from ..state_dir import FOLLOW, StateDir
 from ..text_enum import TextEnum
 
@@ -70,7 +70,7 @@ def running_owners(node: NodeState, has_services: bool) -> list[OtherProgram]:
 
 def processes_of(module: str, node: NodeState) -> ProgramSearch:
     """Return the search for the processes that write the rules of a module."""
-    return tuple if module == EGRESS_MODULE else partial(running_owners, node, module == SERVICE_MODULE)
+    return tuple if module in OWN_LISTS else partial(running_owners, node, module == SERVICE_MODULE)
 
 
 def owner_of(find_programs: ProgramSearch, takeover: bool, state_dir: StateDir | None = None) -> Owner:

@@ -41,6 +41,8 @@ DESIRED_SHA256 = "nodenet_desired_sha256"
 #: ``RunResult.named_pods`` and ``RunResult.sha256_beside_pods``.
 NAMED_PODS, SHA256_BESIDE_PODS = "nodenet_named_pods", "nodenet_sha256_beside_pods"
 STARTS_POD_SERVICE = "nodenet_starts_pod_service"
+#: Of ``ingress_filter``: its ``EntryEdit`` as dictionaries, and the addresses of the nodes that begin to get in.
+INGRESS_EDITS, JOINING_NODES = "ingress_edits", "nodenet_joining_nodes"
 #: ``RunResult.older_objects``, and ``RunResult.last_stamp``, from which the controller computes them.
 OLDER_OBJECTS, LAST_STAMP = "nodenet_older_objects", "nodenet_last_stamp"
 #: The result of :func:`edits_in`.

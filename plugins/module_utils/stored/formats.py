@@ -81,10 +81,11 @@ def _with_losses_by_host(old: Content) -> Content:
 #: ``pod_networks``, and the markers for the table ``nodenet``. An older agent would open all ports of a mapping.
 #: Version 12 can name pods without any objects, and with ``*`` at the end. ``named_pods`` and mappings with
 #: ``is_named`` can have a UID.
+#: Version 13 adds the module ``ingress_filter``. An older agent would leave its ports open.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
     lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old)), dict,
-    dict])
+    dict, dict])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
@@ -93,11 +94,12 @@ LAST_APPLIED = Format("last-applied configuration", [
 #: Version 8 adds the tables ``nodenet``, which no earlier release has written, and the pods of their egress entries.
 #: Version 9 adds ``unstored``, and ``pods`` is only the list.
 #: Version 10 adds ``endpoints`` to the records of options, and ``unstored`` can have each module.
+#: Version 11 can have the part of ``ingress_filter``, which an older agent would not restore.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
     lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict,
     lambda old: {**old, "nodenet": {"ipv4": None, "ipv6": None}, "pods": {}},
-    lambda old: {**old, "unstored": {}, "pods": old["pods"].get("record", {}).get("pods", [])}, dict])
+    lambda old: {**old, "unstored": {}, "pods": old["pods"].get("record", {}).get("pods", [])}, dict, dict])
 GUARD_RECORD = Format("guard record")
 RUN_RECORDS = Format("records of runs")
 #: These five are only read. The records of runs take their content, and replace them; see ``agent/older_runs.py``.

@@ -19,7 +19,8 @@ _NAMES = {"kube_nat_chains": r"KUBE-(?:SERVICES|SVC-|SEP-)|chain (?:service|endp
           "calico_masq": "cali-nat-outgoing", "floating_ip": "cali-fip-[ds]nat",
           "service_loop_block": "cali-cidr-block", "calico_host_ips": "cali[46]0this-host"}
 #: The same for the table ``nodenet``.
-_OWN_NAMES = {"floating_ip": "fip-(?:prerouting|outgoing|announced)", "egress_nat": r"chain (?:ip6? nodenet )?egress\b"}
+_OWN_NAMES = {"floating_ip": "fip-(?:prerouting|outgoing|announced)", "egress_nat": r"chain (?:ip6? nodenet )?egress\b",
+              "ingress_filter": r"chain (?:ip6? nodenet )?ingress\b"}
 _has_own_table = re.compile(r"table ip6? nodenet\b").search
 _needs_sets = re.compile(r'--match-set cali|xt match "?set').search
 _is_for_nft = re.compile(r"^[ \t]*(?:add )?(?:table|chain|rule) ", re.MULTILINE).search
@@ -32,9 +33,9 @@ def saved_rule_warnings(module: str, folder: str = "/etc") -> Iterator[str]:
     """Yield a warning for each file."""
     for path, text in _texts(folder):
         if module in _OWN_NAMES and _has_own_table(text) and re.search(_OWN_NAMES[module], text):
-            yield (f"{path} has a saved copy of the table nodenet. Loading it, as at boot, brings back old addresses "
-                   "of pods, so other pods can get their floating IPs and egress addresses. Remove that table from "
-                   "it. Do not save the running rules again")
+            yield (f"{path} has a saved copy of the table nodenet. Loading it, as at boot, brings back old "
+                   "entries. Other pods can then get floating IPs and egress addresses, and other clients can get in. "
+                   "Remove that table from it. Do not save the running rules again")
         if module in _NAMES and re.search(_NAMES[module], text):
             effect = "Loading it, as at boot, brings back old rules and endpoints"
             if _needs_sets(text):

@@ -143,10 +143,18 @@ argument_specs:
             list. The tag is C(calico_nat), but C(node_calico_nat) does not apply.
         type: list
         elements: dict
+      node_ingress: &node_ingress
+        description:
+          - The clients that may connect to ports of the node or of a floating IP, as the option C(entries) of
+            M(metal.nodenet.ingress_filter) has them. The first entry that matches decides. Variables such as
+            C(node_ingress__mail) add entries after these, in the order of their names. To remove all, set an empty
+            list. The tag is C(calico_nat), but C(node_calico_nat) does not apply.
+        type: list
+        elements: dict
       node_pod_networks: &node_pod_networks
         description:
-          - For O(node_egress) and for floating IPs with C(outgoing), the networks of pods that neither the cluster's
-            objects nor the rules on the nodes show.
+          - For O(node_egress), O(node_ingress) and floating IPs with C(outgoing), the networks of pods that neither
+            the cluster's objects nor the rules on the nodes show.
         type: list
         elements: str
       node_expect: &node_expect
@@ -210,6 +218,7 @@ argument_specs:
       node_refuse: *node_refuse
       node_accept: *node_accept
       node_egress: *node_egress
+      node_ingress: *node_ingress
       node_pod_networks: *node_pod_networks
       node_expect: *node_expect
       node_probe_expectations: *node_probe_expectations

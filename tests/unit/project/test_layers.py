@@ -25,7 +25,7 @@ _LAYERS = (
     ("agent", "system"),
     ("audit", "probes"),
     ("diagnosis", "expectations"),
-    ("egress",),
+    ("egress", "ingress"),
     ("felix", "sender"),
     ("inside",),
     ("kube_proxy",),

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
-from ...netfilter.nftables.own_table import EGRESS_MODULE
+from ...netfilter.nftables.own_table import OWN_LISTS
 from ...reconcile.context import GivingWay, RunContext
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...reconcile.result import RunResult
@@ -178,7 +178,7 @@ def _leaves_rules(old: Configuration, new: Configuration) -> bool:
     """Return whether the new configuration has rules in a family or a backend that the old one does not look at."""
     if old.is_beside_felix and new.params is not None and not new.is_beside_felix:
         return True
-    if old.module == EGRESS_MODULE or old.is_beside_felix:
+    if old.module in OWN_LISTS or old.is_beside_felix:
         # It has no rules in a family without pods, but looks at each that its options name.
         return bool((old.params or {}).get("families")) and not new.families() <= {*(old.params or {})["families"]}
     backends = new.backends()

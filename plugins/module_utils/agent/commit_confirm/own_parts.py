@@ -14,6 +14,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ...felix.floating_ips.chains import mappings_in, stale_flows_between
+from ...ingress.edits import IngressEdit
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
@@ -25,6 +26,7 @@ from ...netfilter.nftables.own_table import (
     EGRESS_MODULE,
     FIP_DNAT,
     FLOATING_IP_MODULE,
+    INGRESS_MODULE,
     TABLE,
     part_of,
     rules_of,
@@ -143,6 +145,13 @@ def plan_egress(node: NodeState, texts: Mapping[str, str | None], pods: Sequence
     dataplane = OwnTableDataplane(EGRESS_MODULE, parts.get)
     plan = dataplane.plan(_context(node))
     return OwnPartStep(dataplane, plan, plan.stale_flows() if plan else [], is_early=True)
+
+
+def plan_ingress(node: NodeState, texts: Mapping[str, str | None]) -> OwnPartStep:
+    """Return the step for ``ingress_filter``. If it opens a port, the Services and floating IPs of the run go first."""
+    dataplane = OwnTableDataplane(INGRESS_MODULE, parts_in(texts, INGRESS_MODULE).get, corrects_sources=False)
+    plan = dataplane.plan(_context(node))
+    return OwnPartStep(dataplane, plan, [], is_early=not (plan and IngressEdit(node, plan.tables, None).openings()))
 
 
 def _context(node: NodeState, diff_limit: int = 1) -> RunContext:

@@ -22,7 +22,14 @@ from ...netfilter.kernel.ipset import Ipset
 from ...netfilter.kernel.repetition import renew_limit
 from ...netfilter.model import IPV4, DesiredState, DesiredTable, Tables
 from ...netfilter.nftables.model import NftTable
-from ...netfilter.nftables.own_table import EGRESS_MODULE, FIP_DNAT, FLOATING_IP_MODULE, rules_of
+from ...netfilter.nftables.own_table import (
+    EGRESS_MODULE,
+    FIP_DNAT,
+    FLOATING_IP_MODULE,
+    INGRESS_MODULE,
+    OWN_LISTS,
+    rules_of,
+)
 from ...netfilter.plan.diff import rule_diffs, set_diffs
 from ...netfilter.plan.sets import SetChange, undo_sets
 from ...netfilter.plan.tables import FamilyPlan
@@ -32,7 +39,7 @@ from ...reconcile.flow_cleanup import finish_cleanup, merge_selectors, recorded_
 from ...reconcile.iptables.apply import changed_chains, undo_change, undo_filter_again
 from ...reconcile.iptables.change import FamilyState, PlannedChange
 from ...reconcile.iptables.write_back import WRITTEN_BACK, may_be_written_back, outlast_syncs
-from .own_parts import OwnPartStep, has_part, parts_in, plan_egress, plan_floating_ips
+from .own_parts import OwnPartStep, has_part, parts_in, plan_egress, plan_floating_ips, plan_ingress
 from .owned import TABLES, OwnedState
 from .parts import PART_OWNERS, PartStep, floating_ip_rules, parse_parts, plan_parts
 from .snapshot import FamilySnapshot, Snapshot, find_all_tools, read_rules
@@ -98,8 +105,8 @@ def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState,
     which only the part in the collection's own table is restored. Raises ``NetfilterError``.
     """
     renew_limit()
-    # A node with nothing but egress entries needs no iptables.
-    shared = _plan_shared(snapshot, modules, node, maybe_lost) if {*modules, *maybe_lost} - {EGRESS_MODULE} else []
+    # A node with nothing but ingress or egress entries needs no iptables.
+    shared = _plan_shared(snapshot, modules, node, maybe_lost) if {*modules, *maybe_lost} - {*OWN_LISTS} else []
     own = list(_plan_own_parts(snapshot, [*modules, *left], node, maybe_lost, shared)) if snapshot.own_tables else []
     return [*(step for step in own if step.is_early), *shared, *(step for step in own if not step.is_early)]
 
@@ -109,6 +116,8 @@ def _plan_own_parts(snapshot: Snapshot, modules: Collection[str], node: NodeStat
     def is_restored(module: str) -> bool:
         return module in modules or (_is_lost(module, maybe_lost, node, shared) and not has_part(node, module))
 
+    if is_restored(INGRESS_MODULE):
+        yield plan_ingress(node, snapshot.own_tables)
     if is_restored(EGRESS_MODULE):
         yield plan_egress(node, snapshot.own_tables, snapshot.pods)
     if is_restored(FLOATING_IP_MODULE):

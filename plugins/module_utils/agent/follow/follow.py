@@ -22,6 +22,7 @@ from ...runtime_files import FOLLOW_PODS, FOLLOW_STARTS, is_running, read_runtim
 from ...state_dir import FOLLOW, StateDir
 from ..commit_confirm.guard import is_unfinished
 from ..pod_entries import needs_follower
+from .filter_watch import FilterWatch
 from .holder import AddressHolder
 from .loop import EventSource, Log, Loop
 from .pod_source import PodSource
@@ -47,13 +48,14 @@ def follow(state_dir: StateDir, log: Log) -> None:
     with running(FOLLOW):
         write_runtime_file(FOLLOW_STARTS, {"count": read_runtime_file(FOLLOW_STARTS).get("count", 0) + 1})
         cluster, holder = ClusterSource(loop, options), AddressHolder(loop)
-        if _run(loop, [PodSource(loop, cluster.objects_of, holder.look_soon), holder, cluster], lambda: True):
+        pods = PodSource(loop, cluster.objects_of, holder.look_soon)
+        if _run(loop, [FilterWatch(loop, cluster.objects_of), pods, holder, cluster], lambda: True):
             log("another version of this program was installed. systemd starts it")
     log("stopped. The rules stay as they are")
 
 
 def follow_pods(state_dir: StateDir, log: Log) -> None:
-    """Follow only the pods, until no entry names one or announces an address, or the follower of the cluster runs."""
+    """Follow only the pods, until ``needs_follower`` is false, or the follower of the cluster runs."""
     with suppress(OSError):
         os.setpriority(os.PRIO_PROCESS, 0, _POD_NICENESS)
     loop = Loop(state_dir, log)
@@ -65,7 +67,7 @@ def follow_pods(state_dir: StateDir, log: Log) -> None:
         return not is_running(FOLLOW) and (source.has_entries or is_unfinished(state_dir))
 
     with running(FOLLOW_PODS):
-        is_replaced = _run(loop, [source, holder], is_needed)
+        is_replaced = _run(loop, [FilterWatch(loop, lambda _configuration: None), source, holder], is_needed)
     # A run that has just added an entry may have seen this process, and so has started none.
     if not loop.stopped.is_set() and (is_replaced or needs_follower(state_dir)) and os.path.exists(sys.argv[0]) and (
             not is_running(FOLLOW)):

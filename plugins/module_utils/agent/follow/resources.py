@@ -11,6 +11,7 @@ from typing import Any
 
 from ...cluster.input import ClusterFile, node_name_of, read_input
 from ...cluster.listing import RESOURCES, Resource
+from ...netfilter.nftables.own_table import OWN_LISTS
 from ...reconcile.owner import SERVICE_MODULE
 from ..last_applied import Configuration, Params
 from ..own_entries import needs_nodes
@@ -24,11 +25,11 @@ KINDS = {
     "calico_masq": ("IPPool", "Node"),
     "floating_ip": ("WorkloadEndpoint", "Pod"),
     "service_loop_block": ("BGPConfiguration", "IPPool"),
-    "egress_nat": (),
+    **dict.fromkeys(OWN_LISTS, ()),
 }
 #: ``inline_inputs`` of their options. Importing those would make each module load the code of all others.
 INLINE_INPUTS = {"kube_nat_chains": ["services"], "calico_masq": ["pools"], "floating_ip": ["mappings", "objects"],
-                 "service_loop_block": ["cidrs", "bgp_configuration"], "egress_nat": ["entries"]}
+                 "service_loop_block": ["cidrs", "bgp_configuration"], **dict.fromkeys(OWN_LISTS, ["entries"])}
 #: A cluster with rules always has such objects, so a list without them is held back.
 ESSENTIAL_KINDS = ("Service", "EndpointSlice", "IPPool")
 #: Updates do not wait for these kinds. A server may not know them, or the token may not be allowed to read them.
@@ -77,7 +78,7 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
                 resources["ServiceCIDR"] = RESOURCES["ServiceCIDR"]
         elif one.module == "floating_ip":
             resources.update((resource.kind, resource) for resource in _for_floating_ips(one, name))
-        elif one.module == "egress_nat":
+        elif one.module in OWN_LISTS:
             resources.update((resource.kind, resource) for resource in _for_own_entries(one.params))
         else:
             resources.update((kind, RESOURCES[kind]) for kind in KINDS[one.module] if kind != "Node")
@@ -99,7 +100,7 @@ def _for_floating_ips(configuration: Configuration, node: str) -> list[Resource]
 
 
 def _for_own_entries(params: Params) -> list[Resource]:
-    """Return the resources for mappings and egress entries that the options list."""
+    """Return the resources for the mappings and entries that the options list."""
     if not needs_nodes(params):
         return []
     return [RESOURCES["Node"], *([RESOURCES["IPPool"]] if "IPPool" in _kinds_in(params["cluster"]) else [])]

@@ -26,6 +26,7 @@ from ...netfilter.kernel.interfaces import local_addresses
 from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.kernel.netlink import nft_generation
 from ...netfilter.model import IPV4
+from ...netfilter.nftables.own_table import PREFIXES
 from ...netfilter.plan.summary import describe_counts
 from ...node_state.from_kernel import KernelState
 from ...pods.local import LOCAL_PODS, LocalPod
@@ -42,7 +43,6 @@ from ..commit_confirm import guard
 from ..healing.confirmed_places import keep_places, read_places
 from ..last_applied import Configuration
 from ..modules import MODULES
-from ..pod_entries import POD_MODULES
 from .health_checks import Answers, answers_for
 from .resources import Objects, follows_cluster, kinds_of
 
@@ -196,8 +196,8 @@ class ModuleUpdater:
         return provider_for(params, cluster, [], context, self._memo)
 
     def _applied_objects(self, params: ModuleOptions) -> Sequence[Any] | None:
-        """Read the cluster file only once for a module that runs for each pod."""
-        if self._module not in POD_MODULES:
+        """Read the cluster file only once for a module that runs for each pod, or after each flush."""
+        if self._module not in PREFIXES:
             return None
         if self._applied[0] != params.cluster:
             objects = cluster_objects(params, None, [])

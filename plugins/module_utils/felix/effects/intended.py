@@ -16,6 +16,7 @@ the same, with ``ports``           all behind eth0        its other ports  ends 
 the same, with ``outgoing``        10.244.1.25 on cni0    the outside      gets that address
 egress entry                       its pods on cni0       its ``to``       gets or keeps its source
 blocked range 10.96.0.0/12         each link              10.96.0.0/12     ends on the node
+ingress entry                      all behind eth0        its address      comes to its chain
 ================================== ====================== ================ ===========================
 """
 
@@ -47,6 +48,7 @@ class Aim(Enum):
     KEEPS_SOURCE = "keeps source"
     REACHES_POD = "reaches pod"
     ENDS = "ends"
+    KEPT_OUT = "kept out"
     ONLY_OPEN_PORTS = "only open ports"
 
 

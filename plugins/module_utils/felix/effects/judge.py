@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from ...messages import one_line
 from ...netfilter.errors import NetfilterError
+from ...netfilter.nftables.ingress_rules import rules_in
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
 from ...reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS
@@ -30,6 +31,7 @@ from ...trace.model.rules import SNAT
 from ...trace.model.values import network_ranges
 from . import reasons
 from .exceptions import without_single_cases
+from .filter import traced_entries
 from .floating_ips import floating_ip_effects
 from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections, unmapped
 from .joint_traces import JointTraces
@@ -67,17 +69,20 @@ def node_effects(node: NodeState, changes: Sequence[RulesChange], sysctls: Seque
     that the run sets to 1.
     """
     families = [_of_family(node, change, sysctls) for change in changes]
+    of_filter = [effect for change in changes for effect in _of_filter(node, change.after, sysctls)]
     addresses = NodeAddresses([used for family in families for used in family.addresses.used])
     with suppress(NetfilterError):
         # Without the links, the effects of the node's own entries are unknown.
         addresses = addresses._replace(links=link_addresses(node))
-    return NodeEffects([effect for family in families for effect in family.entries],
+    return NodeEffects([*(effect for family in families for effect in family.entries), *of_filter],
                        [stop for family in families for stop in family.stops_before],
                        [stop for family in families for stop in family.stops_after], addresses)
 
 
 def effects_of_kind(node: NodeState, rules: Iterable[RuleSet], kind: EffectKind) -> list[EntryEffect]:
     """Return the effects of one module's entries under the rules of each family, and trace nothing else."""
+    if kind == EffectKind.INGRESS:
+        return [effect for family in rules for effect in _of_filter(node, family, ())]
     return [effect for family in rules for effect in _of_family(node, RulesChange(family, family), (), kind).entries
             if effect.kind == kind]
 
@@ -106,6 +111,30 @@ def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str],
                            NodeAddresses([*replies.used, *replies.without_source()]))
     except NetfilterError as error:
         return _unknown(entries, choices, change.after.family, one_line(error))
+
+
+def _of_filter(node: NodeState, rules: RuleSet, sysctls: Sequence[str]) -> list[EntryEffect]:
+    """Return the effects of the ingress entries. No rule can undo a drop, so tables that cannot be read are no gap."""
+    effects = {rule.name: EntryEffect(EffectKind.INGRESS, rule.name, rules.family, EffectState.UNKNOWN)
+               for rule in rules_in(rules.filter)}
+    if not (rules.filter and effects):
+        return []
+    try:
+        traced = TracedNode(node, RulesChange(rules, rules), CalicoEntries({}, {}, {}), sysctls)
+        gaps = _hidden_dataplanes(node)
+        return [_with_gaps(_kept_out(effects[name], ways, traced.rules.after), gaps)
+                for name, ways in traced_entries(traced, rules.filter)]
+    except (NetfilterError, ValueError) as error:
+        return [effect._replace(reason=one_line(error)) for effect in effects.values()]
+
+
+def _kept_out(effect: EntryEffect, ways: list[GradedWay], rules: RuleSet) -> EntryEffect:
+    if certain_misses(ways):
+        return effect._replace(state=EffectState.WITHOUT_EFFECT, reason="connections do not come to its chain")
+    if open_way := next((way for way in ways if way.grade != WayGrade.HIT), None):
+        return effect._replace(reason=reasons.of_unknown(open_way))
+    doubt = next(filter(None, map(partial(_doubt, rules), ways)), "")
+    return effect._replace(reason=doubt) if doubt else effect._replace(state=EffectState.IN_EFFECT)
 
 
 def _unknown(entries: CalicoEntries, choices: SourceChoices, family: str, reason: str) -> NodeEffects:

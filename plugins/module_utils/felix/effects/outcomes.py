@@ -128,6 +128,8 @@ def grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) 
     branch = exchange.request.branch
     if exchange.last.verdict == UNKNOWN:
         return WayGrade.UNKNOWN
+    if connection.aim == Aim.KEPT_OUT:
+        return WayGrade.MISS if exchange.works else WayGrade.HIT
     if connection.aim == Aim.ONLY_OPEN_PORTS:
         # Untracked packets pass all NAT chains, so they never get to the pod.
         is_passed_on = leaves_node(node, exchange) and not branch.original

@@ -25,6 +25,7 @@ class EffectKind(TextEnum):
     FLOATING_IP = "floating_ip"
     BLOCKED_RANGE = "blocked_range"
     EGRESS = "egress"
+    INGRESS = "ingress"
 
 
 class EffectState(TextEnum):
@@ -36,14 +37,14 @@ class EffectState(TextEnum):
 
 
 _TITLES = {EffectKind.POOL: "pool", EffectKind.FLOATING_IP: "floating IP", EffectKind.BLOCKED_RANGE: "blocked range",
-           EffectKind.EGRESS: "egress entry"}
+           EffectKind.EGRESS: "egress entry", EffectKind.INGRESS: "ingress entry"}
 
 
 class EntryEffect(NamedTuple):
     """The state of one entry on one node, with the rules that a run leaves."""
 
     kind: EffectKind
-    #: The network, the external address, or the result of ``entry_name`` for an egress entry.
+    #: The network, the external address, or the name of an ingress or egress entry.
     entry: str
     family: str
     state: EffectState

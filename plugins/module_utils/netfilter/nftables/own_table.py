@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The collection's own table, for what Felix has no rules for. Pure functions.
 
-Two modules share it. Each owns the chains and sets whose names have its prefix. Their nat chains come before those of
+Three modules share it. Each owns the chains and sets whose names have its prefix. Their nat chains come before those of
 iptables and of the CNIs. The first translation of a connection is final, so no rule of another program has to move.
 """
 
@@ -17,22 +17,26 @@ from .model import EMPTY_TABLE, NFT_FAMILIES, SET, NftChain, NftSet, NftTable
 from .spelling import address_set, networks_in
 
 TABLE = "nodenet"
-FLOATING_IP_MODULE, EGRESS_MODULE = "floating_ip", "egress_nat"
-PREFIXES = {FLOATING_IP_MODULE: "fip-", EGRESS_MODULE: "egress"}
+FLOATING_IP_MODULE, EGRESS_MODULE, INGRESS_MODULE = "floating_ip", "egress_nat", "ingress_filter"
+PREFIXES = {FLOATING_IP_MODULE: "fip-", EGRESS_MODULE: "egress", INGRESS_MODULE: "ingress"}
+#: The modules that have no rules in any other table, each with the variable for its option ``entries``.
+OWN_LISTS = {INGRESS_MODULE: "node_ingress", EGRESS_MODULE: "node_egress"}
 #: The names of Felix's two chains end with these.
 FIP_DNAT, FIP_SNAT = "fip-dnat", "fip-snat"
 FIP_PREROUTING, FIP_OUTPUT, FIP_OUTGOING, FIP_FORWARD = "fip-prerouting", "fip-output", "fip-outgoing", "fip-forward"
 FIP_ANNOUNCED, FIP_NODES = "fip-announced", "fip-nodes"
 EGRESS, EGRESS_NODES = "egress", "egress-nodes"
+INGRESS, INGRESS_NODES = "ingress", "ingress-nodes"
 #: The set with the announced addresses of each module, and the chain that uses it.
 _ANNOUNCING = {FLOATING_IP_MODULE: (FIP_ANNOUNCED, FIP_FORWARD), EGRESS_MODULE: ("egress-announced", "egress-forward")}
 _FORWARD_PRIORITY = -1
-#: The chain of each module that chooses sources, and its set of nodes.
-_INNER_PARTS = {FLOATING_IP_MODULE: (FIP_OUTGOING, FIP_NODES), EGRESS_MODULE: (EGRESS, EGRESS_NODES)}
+#: The chain of each module that leaves out the pods, and its set of nodes.
+_INNER_PARTS = {FLOATING_IP_MODULE: (FIP_OUTGOING, FIP_NODES), EGRESS_MODULE: (EGRESS, EGRESS_NODES),
+                INGRESS_MODULE: (INGRESS, INGRESS_NODES)}
 _TO_GROUPS = {IPV4: ("ip daddr 224.0.0.0/4 return", "ip daddr 255.255.255.255 return",
                      "fib daddr type broadcast return"),
               IPV6: ("ip6 daddr ff00::/8 return",)}
-_to_pods = re.compile(r"ip6? daddr (?:\{ )?([0-9a-f.:/, -]+?)(?: \})? return").fullmatch
+_of_pods = re.compile(r"ip6? [sd]addr (?:\{ )?([0-9a-f.:/, -]+?)(?: \})? return").fullmatch
 
 
 def is_own_table(name: str) -> bool:
@@ -71,9 +75,14 @@ def announced_in(table: NftTable | None) -> list[str]:
     return sorted({address for name, _chain in _ANNOUNCING.values() if name in sets for address in sets[name].elements})
 
 
+def without_filter(table: NftTable) -> NftTable:
+    """Return a table without the part of ``ingress_filter``. See ``RuleSet.filter``."""
+    return with_part(table, INGRESS_MODULE, None) or EMPTY_TABLE if part_of(table, INGRESS_MODULE) else table
+
+
 def as_compared(table: NftTable | None) -> NftTable:
     """Return a table without the drops for announced addresses. No machine may have one, so they lose nothing."""
-    whole, dropping = table or EMPTY_TABLE, {chain for _set, chain in _ANNOUNCING.values()}
+    whole, dropping = without_filter(table or EMPTY_TABLE), {chain for _set, chain in _ANNOUNCING.values()}
     return whole._replace(chains={name: chain for name, chain in whole.chains.items() if name not in dropping})
 
 
@@ -113,7 +122,7 @@ def inner_connections(family: str, pod_networks: Collection[str]) -> list[str]:
 def inner_addresses(table: NftTable | None, module: str) -> tuple[list[str], list[str]]:
     """Return the networks of pods and the addresses of nodes that the rules of a module have."""
     chain, nodes = _INNER_PARTS[module]
-    matches = (_to_pods(rule) for rule in rules_of(table, chain) if rule not in (*_TO_GROUPS[IPV4], *_TO_GROUPS[IPV6]))
+    matches = (_of_pods(rule) for rule in rules_of(table, chain) if rule not in (*_TO_GROUPS[IPV4], *_TO_GROUPS[IPV6]))
     texts = [text for match in matches if match for text in match[1].split(", ")]
     addresses = (table or EMPTY_TABLE).sets.get(nodes)
     return networks_in(texts), list(addresses.elements) if addresses else []

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from .listing import element_text, table_text
 from .model import DORMANT, NftTable
 from .part_plan import ChainEdit, PartPlan
-from .plan import SetChange, TablePlan
-from .script import deletions
+from .plan import TablePlan
+from .script import deletions, with_refilled_sets
 
 
 def part_script(plan: PartPlan, family: str, table: str, handles: Mapping[str, Sequence[int]]) -> str:
@@ -26,12 +26,9 @@ def part_script(plan: PartPlan, family: str, table: str, handles: Mapping[str, S
         return f"delete table {place}\n"
     lines = [f"delete rule {place} {edit.name} handle {handles[edit.name][index]}\n"
              for edit in plan.edits for index in edit.deleted]
-    refilled = [change.name for change in plan.changes.sets if _loses_intervals(change)]
-    lines += [f"flush set {place} {name}\n" for name in refilled]
-    whole = plan.changes._replace(
-        sets=[change._replace(removed={}, added=plan.after.sets[change.name].elements) if change.name in refilled
-              else change for change in plan.changes.sets],
-        chains=[chain for chain in plan.changes.chains if not chain.is_excerpt])
+    flushes, whole = with_refilled_sets(plan.changes, plan.after, place)
+    lines += flushes
+    whole = whole._replace(chains=[chain for chain in plan.changes.chains if not chain.is_excerpt])
     lines += deletions(whole, place, lambda _name: False)
     if plan.changes.before is None:
         lines.append(table_text(family, table, NftTable({}, {}, (DORMANT,) if plan.after.is_dormant else ())))
@@ -60,12 +57,6 @@ def _additions(plan: TablePlan, place: str) -> Iterator[str]:
 
 def _braces(lines: Sequence[str]) -> str:
     return " {\n" + "\n".join(lines) + "\n}" if lines else ""
-
-
-def _loses_intervals(change: SetChange) -> bool:
-    """Such a set is filled anew, so that a new interval may overlap one that the same transaction deletes."""
-    return bool(change.before and change.after and change.removed and not change.is_replaced and any(
-        line.startswith("flags ") and "interval" in line for line in change.after.declaration))
 
 
 def _insertions(edit: ChainEdit, place: str, handles: Sequence[int]) -> Iterator[str]:

@@ -78,8 +78,22 @@ def script(plan: TablePlan, family: str, table: str, keeps_chain: Callable[[str]
     place = f"{family} {table}"
     if plan.after is None:
         return f"delete table {place}\n" if plan.before is not None else ""
-    return "".join([*deletions(plan, place, keeps_chain), *_counter_deletions(plan, place),
+    flushes, plan = with_refilled_sets(plan, plan.after, place)
+    return "".join([*flushes, *deletions(plan, place, keeps_chain), *_counter_deletions(plan, place),
                     table_text(family, table, _additions(plan))])
+
+
+def with_refilled_sets(plan: TablePlan, after: NftTable, place: str) -> tuple[list[str], TablePlan]:
+    """Return the commands that empty each set which loses an interval, and a plan that fills these sets anew.
+
+    Otherwise nft refuses a new interval that overlaps one which the same transaction deletes.
+    """
+    refilled = {change.name: None for change in plan.sets
+                if change.removed and change.before and change.after and not change.is_replaced
+                and any(line.startswith("flags ") and "interval" in line for line in change.after.declaration)}
+    return [f"flush set {place} {name}\n" for name in refilled], plan._replace(sets=[
+        change._replace(removed={}, added=after.sets[change.name].elements) if change.name in refilled else change
+        for change in plan.sets])
 
 
 def _counter_deletions(plan: TablePlan, place: str) -> Iterator[str]:

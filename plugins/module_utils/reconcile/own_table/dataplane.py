@@ -22,6 +22,7 @@ from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
 from ...netfilter.nftables.own_table import (
     EGRESS_MODULE,
     FLOATING_IP_MODULE,
+    INGRESS_MODULE,
     TABLE,
     announced_in,
     as_compared,
@@ -139,6 +140,8 @@ class OwnTablePlan(NftablesPlan):
 
     def _may_end(self, node: NodeState) -> Callable[[str], bool]:
         """Return the test for the module's own announcements. Those of which nothing is known are floating IPs."""
+        if self.module == INGRESS_MODULE:
+            return lambda _address: False
         of_egress = {*self._announced(EGRESS_MODULE, is_after=False),
                      *(noted_addresses(EGRESS_MODULE) if node.is_live else ())}
         if self.module == EGRESS_MODULE:
@@ -167,9 +170,9 @@ class OwnTablePlan(NftablesPlan):
         return super().differences().joined(announcements) if super().__bool__() else announcements
 
     def rules_changes(self) -> Iterator[RulesChange]:
-        """Yield all rules of each family that changes, before and after the run."""
+        """Yield all rules of each family that changes, before and after the run. See ``RuleSet.filter``."""
         for family, plan in self.tables.items():
-            if plan:
+            if plan and self.module != INGRESS_MODULE:
                 rules = read_node_rules(self._node, family)
                 yield self.rules_around(RulesChange(rules, rules))
 
@@ -180,6 +183,8 @@ class OwnTablePlan(NftablesPlan):
             return change
         before, after = (rules.with_tables({**rules.tables, TABLE: as_compared(table)})
                          for rules, table in ((change.before, plan.before), (change.after, plan.after)))
+        if self.module == INGRESS_MODULE:
+            after = after.with_filter(part_of(plan.after, INGRESS_MODULE))
         names = self._address_names(change.before, after) if plan else change.addresses.names
         return change._replace(before=before, after=after, addresses=change.addresses._replace(names=names))
 

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, Union
 from ...netfilter.ipvs import Servers
 from ...netfilter.model import Table
 from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.own_table import INGRESS_MODULE, with_part
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..model.host import Addresses, FindSet, Host
 from ..model.packets import Step
 from ..model.ranges import Ranges, members
@@ -37,6 +39,9 @@ class RuleSet(Host):
         super().__init__(family, addresses, find_set, routing)
         self.balancer = Balancer(servers or {}, family)
         self.native = native or {}
+        #: The part of ``ingress_filter``, if ``tables`` lacks it. To keep clients out is its purpose, so it is no part
+        #: of the effects of other entries, nor of their losses. See :meth:`filtered`.
+        self.filter: NftTable | None = None
         self.tables: AnyTables = {}
         self.models: dict[str, RuleTable] = {}
         self._cache: dict[object, Any] = {}
@@ -78,6 +83,20 @@ class RuleSet(Host):
                 other._cache = {}
         other._load(tables)
         return other
+
+    def with_filter(self, part: NftTable | None) -> RuleSet:
+        """Return a copy with another ``filter``."""
+        other = copy(self)
+        other.filter = part
+        return other
+
+    def filtered(self) -> RuleSet:
+        """Return the rules that packets really meet: those of ``tables`` together with ``filter``."""
+        if self.filter is None:
+            return self
+        table = self.tables.get(OWN_TABLE)
+        whole = with_part(table if isinstance(table, NftTable) else None, INGRESS_MODULE, self.filter)
+        return self.with_tables({**self.tables, OWN_TABLE: whole or self.filter}).with_filter(None)
 
     @property
     def iptables(self) -> dict[str, Table]:

@@ -11,14 +11,17 @@ from ....module_utils.reconcile.node_harm import (
     BRIDGE,
     DROPPED,
     EXTERNAL_IP,
+    KEPT_OUT,
     LOCALHOST_PORTS,
     OLDER,
+    OPENED,
     NodeHarm,
 )
 from .cause import Cause
 
 CAUSE_OF_KIND = {BRIDGE: Cause.EDIT, EXTERNAL_IP: Cause.CLAIM, OLDER: Cause.OLDER_OBJECTS,
-                 BLOCKED_CLIENTS: Cause.BLOCKED_CLIENT, LOCALHOST_PORTS: Cause.IN_USE, DROPPED: Cause.EDIT}
+                 BLOCKED_CLIENTS: Cause.BLOCKED_CLIENT, LOCALHOST_PORTS: Cause.IN_USE, DROPPED: Cause.EDIT,
+                 OPENED: Cause.EDIT, KEPT_OUT: Cause.IN_USE}
 
 
 def title_of(harm: NodeHarm) -> str:

@@ -28,6 +28,7 @@ class EntryKind(TextEnum):
     POOL = "pool"
     RANGE = "blocked range"
     EGRESS = "egress entry"
+    INGRESS = "ingress entry"
     SERVICE = "Service"
     #: Any other object.
     OBJECT = "object"

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
 from ....module_utils.messages import printable
+from ....module_utils.netfilter.nftables.own_table import INGRESS_MODULE
 from ....module_utils.pods.selection import ANY_POD
 from ....module_utils.runtime_files import POD_UNIT
 from ...common.report.groups import ModuleResult
@@ -54,5 +55,7 @@ def pod_service_entries(hosts: _Hosts) -> list[Entry]:
     starting = [host for host, modules in hosts.items() if any(module.starts_pod_service for module in modules)]
     if not starting:
         return []
-    return [Entry(EntryKind.HOST, f"unit {POD_UNIT}", starting, "started, so that entries follow their pods",
-                  names=[POD_UNIT])]
+    is_for_filter = all(module.name == INGRESS_MODULE for host in starting for module in hosts[host]
+                        if module.starts_pod_service)
+    purpose = "ports are closed again after a flush" if is_for_filter else "entries follow their pods"
+    return [Entry(EntryKind.HOST, f"unit {POD_UNIT}", starting, f"started, so that {purpose}", names=[POD_UNIT])]

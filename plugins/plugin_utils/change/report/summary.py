@@ -24,6 +24,7 @@ from .change_warnings import warnings_of
 from .effect_entries import lost_effect_entries
 from .effect_lines import effect_lines
 from .entries import EffectLine, Entry, EntryKind
+from .ingress_entries import OF_INGRESS, ingress_entries, joining_entries
 from .node_entries import FleetNodes, gone_node_entries, new_node_entries, retired_node_entries
 from .option_entries import drift_entry, option_entry
 from .refusal import harm_texts, with_rulings
@@ -42,6 +43,7 @@ def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], v
     """Return the entries, the losses first. ``equal_rules``: see ``Fleet``. ``of_system``: see ``system_entries``."""
     entries = [with_new_sources(with_use(entry, hosts), hosts)
                for entry in _edit_entries(hosts, outlooks, verdict, nodes)]
+    entries += [*joining_entries(hosts), *ingress_entries(hosts)]
     with_system = {host for entry in of_system for host in entry.hosts}
     entries += _equal_rules_notes(equal_rules, {host for host, own in hosts.items() if own.changing} - with_system)
     entries += [*_notes(hosts, entries, bool(remarks), nodes, with_system), *of_system]
@@ -247,6 +249,8 @@ def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entr
             shown[subject].update(entry.hosts)
     for harm in verdict.harms:
         has_own_entry = harm.remark or harm.broken or harm.lost_effect
+        if harm.of_node and harm.of_node.kind in OF_INGRESS:
+            continue
         if harm.of_node:
             is_loss = harm.risk == Risk.LOSS
             yield Entry(EntryKind.OPTION if is_loss else EntryKind.UNKNOWN, title_of(harm.of_node), harm.hosts,

@@ -57,7 +57,7 @@ from .left_out import has_left_out, note_left_out
 from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
 from .play_hosts import with_other_hosts
-from .play_nodes import add_hosts, waits_for_hosts
+from .play_nodes import add_hosts, closed_beyond_limit, waits_for_hosts
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
 from .request import RoleRequest
@@ -327,6 +327,8 @@ class HostLook:
         changes = plan._replace(results=modules.with_causes(*plan)).changes(modules)
         changes = with_earlier_runs(modules, changes._replace(
             modules=[replace(others.get(module.name, module), causes=module.causes) for module in changes.modules]))
+        changes = changes._replace(warnings=[*changes.warnings, *closed_beyond_limit(changes, self._task,
+                                                                                     self._variables)])
         return as_saved(changes, self._entry, modules, own, is_later_part=bool(others))
 
     def _earlier_changes(self) -> HostChanges:

@@ -21,7 +21,7 @@ from ...common.variables.references import References
 #: The options that list the entries of a module.
 _LISTS = {"kube_nat_chains": ("services", "endpoint_slices"), "calico_masq": ("pools",),
           "floating_ip": ("mappings", "objects"), "service_loop_block": ("cidrs", "bgp_configuration"),
-          "calico_host_ips": ("addresses",), "egress_nat": ("entries",)}
+          "calico_host_ips": ("addresses",), "egress_nat": ("entries",), "ingress_filter": ("entries",)}
 
 
 def loop_options(task: Any, module: str, options: Mapping[str, Any], variables: Mapping[str, Any]) -> dict[str, Any]:

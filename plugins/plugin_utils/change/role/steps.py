@@ -10,9 +10,10 @@ from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
 
+from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, read_blanks
 from ....module_utils.commands.rule_modules import mode_after
-from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
+from ....module_utils.netfilter.nftables.own_table import OWN_LISTS
 from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.role_arguments import file_removal_arguments, persist_arguments, prepare_arguments
 from ...common.runtime.inner_action import module_defaults
@@ -39,11 +40,11 @@ _OF_PERSISTENCE = {"state_dir": "node_state_dir"}
 def selected_modules(variables: Variables, parts: Collection[str], request: RoleRequest,
                      has_cluster: bool) -> list[str]:
     """Return the modules of some parts of the role that run. ``has_cluster``: one that no variable names."""
-    # A removal needs no input, and also takes the egress entries whose variable is already deleted.
+    # A removal needs no input, and also takes the ingress and egress entries whose variable is already deleted.
     is_removal = request.role == NODE and (request.removes or variables.read("node_state") == "absent")
     modules = _in_parts(audited_modules(variables, has_calico=False, has_cluster=has_cluster or is_removal), parts)
-    if is_removal and CALICO_NAT in parts and EGRESS_MODULE not in modules:
-        modules.append(EGRESS_MODULE)
+    if is_removal and CALICO_NAT in parts:
+        modules = sorted({*modules, *OWN_LISTS}, key=MODULE_ORDER.index)
     # Saved files do not contain the node's addresses.
     if "calico_host_ips" in modules and variables.read("calico_nat_saves") and not is_given(
             "calico_nat_host_ips_addresses", variables):
@@ -53,7 +54,7 @@ def selected_modules(variables: Variables, parts: Collection[str], request: Role
 
 def modules_without_input(variables: Variables, parts: Collection[str], selected: Collection[str]) -> list[str]:
     """Return the modules of these parts that do not run, although no variable switches them off."""
-    possible = [*audited_modules(variables, has_calico=True, has_cluster=True), EGRESS_MODULE]
+    possible = [*audited_modules(variables, has_calico=True, has_cluster=True), *OWN_LISTS]
     return [module for module in _in_parts(dict.fromkeys(possible), parts) if module not in selected]
 
 

@@ -15,9 +15,10 @@ from ansible.errors import AnsibleActionFail
 from ....module_utils.agent.own_entries import has_own_entries
 from ....module_utils.commands.persist_rules import PersistOptions
 from ....module_utils.commands.prepare_node import PrepareOptions
+from ....module_utils.netfilter.nftables.own_table import OWN_LISTS
 from ....module_utils.system.localnet import names_loopback
 from ..variables.entry_lists import parts_of
-from ..variables.settings import EGRESS, Variables, calico_modules, unstored_modules
+from ..variables.settings import Variables, calico_modules, unstored_modules
 from .agent import agent_arguments
 from .role_task import checked_arguments
 from .route_localnet import needs_route_localnet
@@ -66,11 +67,11 @@ def _from_modules(variables: Variables) -> dict[str, Any]:
 
 def _needs_own_table(variables: Variables, has_floating_ips: bool) -> bool:
     """Return whether the host has entries for the collection's own table. The kernel loads its modules on demand."""
-    lists = {"entries": EGRESS}
+    lists = dict.fromkeys(OWN_LISTS.values(), "entries")
     if has_floating_ips:
-        lists["mappings"] = "calico_nat_floating_ip_mappings"
+        lists["calico_nat_floating_ip_mappings"] = "mappings"
     return any(has_own_entries({option: variables.read(name)})
-               for option, base in lists.items() for name in (base, *parts_of(base, variables.raw)))
+               for base, option in lists.items() for name in (base, *parts_of(base, variables.raw)))
 
 
 def file_removal_arguments(variables: Variables) -> dict[str, Any]:

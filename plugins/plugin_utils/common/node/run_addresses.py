@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from typing import Any
@@ -15,8 +15,9 @@ import ansible.constants as C
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_dict, check_type_list
 
+from ....module_utils.agent.own_entries import has_filter
 from ....module_utils.cluster.lenient import value_at
-from ..cluster.host_nodes import node_index
+from ..cluster.host_nodes import InventoryHost, node_index
 from ..cluster.saved_pods import saved_cluster_pods
 from ..files import once_per_run
 from ..host_notes import HostNotes
@@ -41,26 +42,52 @@ def chooses_sources(options: Mapping[str, Any]) -> bool:
     return False
 
 
-def needs_hosts(options: Mapping[str, Any], cluster_file: str) -> bool:
-    """Return whether the hosts of the play are the nodes for a module. Raises ``ClusterFileError``."""
+def node_hosts(options: Mapping[str, Any], cluster_file: str, task: Any, variables: Variables) -> list[str] | None:
+    """Return the hosts of the play that a module takes for nodes; None if it needs none. Raises ``ClusterFileError``.
+
+    A filter must let a new host in before it can become a Node.
+    """
     if not chooses_sources(options) or options.get("saves"):
-        return False
-    return not (cluster_file and node_index(cluster_file).names)
+        return None
+    if not (cluster_file and node_index(cluster_file).names):
+        return list(_hosts_with_addresses(task, variables))
+    if not has_filter(options):
+        return None
+    return once_per_run(C.DEFAULT_LOCAL_TMP, f"joining hosts {play_id(task.get_play())}", [cluster_file],
+                        lambda _path: [host for host in _hosts_in_play(task, variables)
+                                       if _is_joining(host, cluster_file, variables)])
 
 
-def hosts_of_play(task: Any, variables: Variables) -> dict[str, Any]:
-    """Return the keys ``hosts``, ``unread`` and ``inventory``."""
-    listed = once_per_run(C.DEFAULT_LOCAL_TMP, f"addresses of hosts {play_id(task.get_play())}", (),
-                          lambda _path: _listed_hosts(task, variables))
-    shown = {host: json.loads(text) for host, text in sorted(SHOWN_BY_HOSTS.all().items()) if host in listed}
-    return {"hosts": shown, "unread": {host: addresses for host, addresses in listed.items() if host not in shown},
+def hosts_option(hosts: Sequence[str], task: Any, variables: Variables) -> dict[str, Any]:
+    """Return the keys ``hosts``, ``unread`` and ``inventory`` for the result of :func:`node_hosts`."""
+    listed, chosen = _hosts_with_addresses(task, variables), set(hosts)
+    shown = {host: json.loads(text) for host, text in sorted(SHOWN_BY_HOSTS.all().items()) if host in chosen}
+    return {"hosts": shown, "unread": {host: listed[host] for host in hosts if host not in shown},
             "inventory": sorted(set(map(str, variables.raw["groups"]["all"])).difference(listed))}
+
+
+def _is_joining(host: str, cluster_file: str, variables: Variables) -> bool:
+    """A host that is no Node gets rules only if it has a ``node_name``."""
+    # The files of a host outside the run can need another vault password.
+    with suppress(AnsibleError):
+        name = variables.raw["hostvars"][host].get("node_name")
+        return bool(name) and not node_index(cluster_file).candidates(InventoryHost(str(name)))
+    return False
+
+
+def _hosts_in_play(task: Any, variables: Variables) -> list[str]:
+    return sorted(map(str, {*variables.raw["ansible_play_hosts_all"], *hosts_beyond_limit(variables, task)}))
+
+
+def _hosts_with_addresses(task: Any, variables: Variables) -> dict[str, list[str]]:
+    return once_per_run(C.DEFAULT_LOCAL_TMP, f"addresses of hosts {play_id(task.get_play())}", (),
+                        lambda _path: _listed_hosts(task, variables))
 
 
 def _listed_hosts(task: Any, variables: Variables) -> dict[str, list[str]]:
     """Return the hosts of the play, whatever its limit is, each with the addresses that Ansible knows."""
     listed: dict[str, list[str]] = {}
-    for host in sorted(map(str, {*variables.raw["ansible_play_hosts_all"], *hosts_beyond_limit(variables, task)})):
+    for host in _hosts_in_play(task, variables):
         texts = [host]
         # The files of a host outside the run can need another vault password.
         with suppress(AnsibleError):

@@ -20,8 +20,11 @@ from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
+from ....module_utils.reconcile.owner import SERVICE_MODULE
 from ....module_utils.reconcile.result import (
     CAUSES,
+    INGRESS_EDITS,
+    JOINING_NODES,
     LEFT_NODES,
     LOCKOUTS,
     NAMED_PODS,
@@ -102,6 +105,9 @@ class ModuleResult:
     #: See ``RunResult``.
     named_pods: Mapping[str, str | None] = field(default_factory=dict)
     starts_pod_service: bool = False
+    #: See ``INGRESS_EDITS``.
+    ingress_edits: Sequence[Mapping[str, Any]] = ()
+    joining_nodes: Sequence[str] = ()
 
     @property
     def has_equal_rules(self) -> bool:
@@ -185,7 +191,7 @@ def read_host(folder: Path, now: datetime | None = None) -> list[ModuleResult]:
     results = read_results(folder)
     audit = read_result(folder / "node_audit.json")
     if audit is not None:
-        results = audit.get("modules") or {MODULE_ORDER[0]: audit}
+        results = audit.get("modules") or {SERVICE_MODULE: audit}
     try:
         return [module_result(name, found, now or datetime.now(timezone.utc))
                 for name in MODULE_ORDER if (found := results.get(name)) is not None]
@@ -248,7 +254,8 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         harms=harms_in(result), writer_change=result.get(WRITER_CHANGE, ""),
         is_followed=bool(result.get("followed")), has_obstacle=OBSTACLE in result,
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())),
-        named_pods=result.get(NAMED_PODS, {}), starts_pod_service=STARTS_POD_SERVICE in result)
+        named_pods=result.get(NAMED_PODS, {}), starts_pod_service=STARTS_POD_SERVICE in result,
+        ingress_edits=result.get(INGRESS_EDITS, ()), joining_nodes=result.get(JOINING_NODES, ()))
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:

@@ -23,6 +23,8 @@ from ....module_utils.reconcile.result import (
     CAUSES,
     DESIRED_SHA256,
     HELD_ADDRESSES,
+    INGRESS_EDITS,
+    JOINING_NODES,
     LEFT_NODES,
     LOCKOUTS,
     NAMED_PODS,
@@ -100,8 +102,11 @@ def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
                LOCKOUTS, HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE,
-               NAMED_PODS, SHA256_BESIDE_PODS, STARTS_POD_SERVICE)
+               NAMED_PODS, SHA256_BESIDE_PODS, STARTS_POD_SERVICE, JOINING_NODES)
     public = {key: value for key, value in result.items() if key not in private}
+    if INGRESS_EDITS in public:
+        # The comparison of traffic leaves out what ingress entries drop.
+        public.pop("traffic", None)
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
     return public

@@ -31,7 +31,8 @@ ENTRY_LISTS = {
     "calico_nat_service_loop_block_cidrs": ("service_loop_block", "cidrs"),
     "calico_nat_service_loop_block_pools": ("service_loop_block", "pools"),
     "calico_nat_host_ips_addresses": ("calico_host_ips", "addresses"),
-    "node_egress": ("egress_nat", "entries")}
+    "node_egress": ("egress_nat", "entries"),
+    "node_ingress": ("ingress_filter", "entries")}
 EXPECT = "node_expect"
 WITH_SUFFIX = (*ENTRY_LISTS, EXPECT)
 #: Objects in these lists may leave out their kind.

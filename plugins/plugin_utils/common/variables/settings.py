@@ -26,7 +26,7 @@ from ....module_utils.commands.internal_options import INTERNAL_OPTIONS
 from ....module_utils.felix.ip_pools import read_pools
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
-from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
+from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE, INGRESS_MODULE, OWN_LISTS
 from ....module_utils.option_table import is_set
 from ....module_utils.state_dir import DEFAULT_PATH
 from ..arguments import given_arguments, given_options
@@ -44,9 +44,9 @@ from .site import is_our_playbook, site_paths
 from .variable_table import PLAYBOOK_VARIABLES, VARIABLES
 
 KUBE_PROXY = "kube_nat_chains"
-CALICO_MODULES = tuple(name for name in MODULE_ORDER if name not in (KUBE_PROXY, EGRESS_MODULE))
-#: The list of ``egress_nat``. For its other options, that module shares the variables of Calico's modules.
-EGRESS = "node_egress"
+CALICO_MODULES = tuple(name for name in MODULE_ORDER if name not in (KUBE_PROXY, *OWN_LISTS))
+#: For their other options, the modules of these lists share the variables of Calico's modules.
+EGRESS, INGRESS = OWN_LISTS[EGRESS_MODULE], OWN_LISTS[INGRESS_MODULE]
 #: The variables of the role ``node`` by option.
 NODE_VARIABLES = {
     "node_name": "node_name", "node_labels": "node_labels", "node_addresses": "node_addresses",
@@ -266,9 +266,8 @@ def audited_modules(variables: Variables, has_calico: bool, has_cluster: bool = 
     """
     modules = [KUBE_PROXY] if variables.is_on("node_kube_nat", has_cluster or _has_service_input(variables)) else []
     modules += calico_modules(variables, has_calico)
-    if EGRESS in variables.raw or parts_of(EGRESS, variables.raw):
-        modules.append(EGRESS_MODULE)
-    return modules
+    modules += [module for module, name in OWN_LISTS.items() if name in variables.raw or parts_of(name, variables.raw)]
+    return sorted(modules, key=MODULE_ORDER.index)
 
 
 def calico_modules(variables: Variables, has_calico: bool = False) -> list[str]:
@@ -343,7 +342,7 @@ def _named_options(variables: Variables) -> Options:
 
 def _role_name(module: str, option: str) -> str:
     if option in ("entries", "pod_networks"):
-        return NODE_VARIABLES.get(option, EGRESS)
+        return NODE_VARIABLES.get(option) or OWN_LISTS[module]
     if module == KUBE_PROXY or option not in _CALICO_OPTIONS:
         return f"{prefix_of(module)}_{option}"
     return "calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"
@@ -382,7 +381,7 @@ def _role_options(module: str, variables: Variables, without: Collection[str] = 
 
 
 def _listed_pod_networks(values: Mapping[str, Any], variables: Variables) -> list[str]:
-    """Return the networks of pods that other modules are given, if a module with these options sets sources.
+    """Return the networks of pods that other modules are given, if a module with these options needs them.
 
     A pool without masquerading is left out, because it can stand for a network of servers.
     """

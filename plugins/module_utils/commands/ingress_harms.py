@@ -1,0 +1,87 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a run of ``ingress_filter`` refuses itself, and what its result tells the verdict and the summary."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, cast
+
+from ..ingress.edits import IngressEdit
+from ..ingress.entries import IngressEntry, read_entries
+from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import INGRESS_MODULE
+from ..netfilter.rules.addresses import family_of, parse_address
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import RunPlan
+from ..reconcile.lockout import ssh_session
+from ..reconcile.node_harm import HARMS
+from ..reconcile.own_table.dataplane import OwnTablePlan
+from ..reconcile.result import INGRESS_EDITS, JOINING_NODES
+from ..trace.compare.admission import port_key
+from ..trace.compare.effects import LOSSES, Effect
+from ..trace.model.ranges import contains
+from ..trace.model.values import address_number, protocol_number
+from .last_rules import last_entries
+
+
+def refuse_harm(plan: RunPlan, context: RunContext, is_own_task: bool) -> None:
+    """Raise ``NetfilterError`` if a plan locks Ansible out, or has a harm that a user's task refuses."""
+    options, edit = context.options, _edit(plan, context)
+    connection = options.keep_reachable or (options.default_refusal or {}).get("connection")
+    if context.node.is_live and (lockout := _of_session(edit, context.node, connection)):
+        raise NetfilterError(f"{lockout}. Afterwards, only a console could undo that, so nothing was written. Add that "
+                             "address to the key allow of this entry, or take the port out of it")
+    refused = {*(options.refuse or ())} if is_own_task else set()
+    harms = edit.openings() if options.default_refusal is not None or refused & {LOSSES, Effect.UNBLOCKED} else []
+    harms += edit.losses() if refused & {LOSSES, Effect.DROPPED} else []
+    if harms:
+        raise NetfilterError(f"ingress entry {harms[0].subject}: {harms[0].text}. Nothing was written. If this is "
+                             "intended, give the task refuse: []")
+
+
+def reviewed_fields(plan: RunPlan, context: RunContext) -> dict[str, Any]:
+    """Return the fields that the result of a check has about the edits."""
+    edit = _edit(plan, context)
+    harms, texts = [*edit.openings(), *edit.losses()], defaultdict(list)
+    for harm in harms:
+        texts[harm.subject].append(harm.text)
+    return {INGRESS_EDITS: [{**one._asdict(), "harms": texts[one.entry]} for one in edit.edits()],
+            HARMS: list(map(list, harms)), JOINING_NODES: edit.joining_nodes()}
+
+
+def _edit(plan: RunPlan, context: RunContext) -> IngressEdit:
+    last: list[IngressEntry] | None = None
+    with suppress(NetfilterError, ValueError):
+        listed = last_entries(INGRESS_MODULE, context.options.state_dir) if context.node.is_live else None
+        last = None if listed is None else read_entries(listed, [])
+    return IngressEdit(context.node, cast(OwnTablePlan, plan).tables, last)
+
+
+def _of_session(edit: IngressEdit, node: NodeState, connection: Mapping[str, Any] | None) -> str:
+    """Return why the connection on which this module has come could not be opened again; usually an empty text."""
+    session, tcp = ssh_session(), protocol_number("tcp")
+    if session is None or parse_address(session.server).text not in node.addresses():
+        return _of_tracked_clients(edit, port_key(tcp, int(connection["port"]))) if connection else ""
+    client, address = (parse_address(text).text for text in (session.client, session.used[0]))
+    for own in (own for own in edit.families if own.host.family == family_of(client)):
+        if entry := own.newly_kept_out(address_number(client), address_number(address), port_key(tcp, session.used[1])):
+            return f"the ingress entry {entry} would lock out Ansible, which connects from {client}"
+    return ""
+
+
+def _of_tracked_clients(edit: IngressEdit, key: int) -> str:
+    """Without a session to read, Ansible is one of the clients of its port. Some of them are only a loss."""
+    if not any(contains(gate.ports, key) for own in edit.families for gate in own.after.gates):
+        return ""
+    entries = {own.host.address_text(client): own.newly_kept_out(client, address, key) for own in edit.families
+               for client, address, its_key in own.tracked_clients()
+               if its_key == key and contains(own.host.local, address) and not contains(own.after.inside, client)}
+    if not entries or not all(entries.values()):
+        return ""
+    client = min(entries)
+    return f"the ingress entry {entries[client]} would lock out Ansible, which connects from {client}"

@@ -1,0 +1,92 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads and checks the entries of ``ingress_filter``."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import groupby
+from typing import Any, NamedTuple
+
+from ..cluster.calico_fields import read_network
+from ..cluster.fields import FieldReader
+from ..netfilter.model import FAMILIES, IPV4, IPV6
+from ..netfilter.nftables.ingress_rules import EVERYBODY, IngressRule, clients_of
+from ..netfilter.rules.addresses import Network
+from ..own_table.mapping_keys import PortRange, read_ports
+
+_ALL_ADDRESSES = {"0.0.0.0/0": IPV4, "::/0": IPV6}
+#: A name has at most so many ranges of ports, because it must fit into the comment of a rule.
+_NAMED_RANGES = 3
+
+
+class IngressEntry(NamedTuple):
+    """One entry of the list."""
+
+    #: For messages, such as ``entries[2]``.
+    place: str
+    #: Such as ``30080/tcp`` or ``192.0.2.25:25/tcp_587/tcp``. Users accept an edit by it.
+    name: str
+    #: In each family that it has.
+    rules: Mapping[str, IngressRule]
+
+
+def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list[IngressEntry]:
+    """Return the entries in their order. Raises :class:`ObjectError`."""
+    entries = []
+    # Entries often share one long list.
+    clients: dict[tuple[str, ...], Mapping[str, tuple[str, ...]]] = {}
+    for index, raw in enumerate(raws):
+        item = FieldReader(f"entries[{index}]", raw, warnings)
+        if raw.get("allow") is None:
+            raise item.error("allow", None, "has no value. To let only pods and nodes in, give an empty list")
+        texts = tuple(item.texts(raw, "allow", "allow"))
+        if texts not in clients:
+            clients[texts] = _read_clients(item, texts)
+        entries.append(_read_entry(item, f"entries[{index}]", raw, clients[texts]))
+    return entries
+
+
+def rules_in_family(entries: Iterable[IngressEntry], family: str) -> list[IngressRule]:
+    """Return the rules of one family. Of two entries with the same address and ports, only the first decides."""
+    rules: dict[str, IngressRule] = {}
+    for entry in entries:
+        if family in entry.rules:
+            rules.setdefault(entry.name, entry.rules[family])
+    return list(rules.values())
+
+
+def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any],
+                clients: Mapping[str, tuple[str, ...]]) -> IngressEntry:
+    if not raw.get("ports"):
+        raise item.error("ports", raw.get("ports"), "names no port. For all ports of TCP, give 1-65535")
+    ranges = read_ports(item, raw["ports"])
+    ports = {protocol: [listed.numbers for listed in group]
+             for protocol, group in groupby(ranges, lambda listed: listed.protocol)}
+    network = None if raw.get("address") is None else read_network(item, "address", raw["address"], or_address=True)
+    name, address = _name(network, ranges), network.text.removesuffix("/128") if network else ""
+    if network and network.family == IPV4:
+        address = address.removesuffix("/32")
+    return IngressEntry(place, name, {family: IngressRule(name, address, ports, clients[family])
+                                      for family in ([network.family] if network else FAMILIES)})
+
+
+def _name(network: Network | None, ranges: Sequence[PortRange]) -> str:
+    texts = [ports.text for ports in ranges]
+    if texts[_NAMED_RANGES:]:
+        texts[_NAMED_RANGES:] = [hashlib.sha256(" ".join(texts).encode()).hexdigest()[:6]]
+    if network is None:
+        return "_".join(texts)
+    return f"{network.text.removesuffix('/32') if network.family == IPV4 else network.text}:{'_'.join(texts)}"
+
+
+def _read_clients(item: FieldReader, texts: Sequence[str]) -> dict[str, tuple[str, ...]]:
+    """Return ``IngressRule.allow`` by family."""
+    networks = [read_network(item, f"allow[{index}]", text, or_address=True) for index, text in enumerate(texts)
+                if text not in _ALL_ADDRESSES]
+    clients = {family: clients_of([network.text for network in networks if network.family == family])
+               for family in FAMILIES}
+    return {**clients, **{family: (EVERYBODY,) for text, family in _ALL_ADDRESSES.items()
+                          if text in texts or clients[family] == (text,)}}

@@ -1,0 +1,84 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""States of the module ``ingress_filter``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..cluster.input import cluster_objects, node_name_of
+from ..cluster.inside import ClusterAddresses
+from ..cluster.own_node import find_own_node
+from ..netfilter.model import DesiredState
+from ..netfilter.nftables.ingress_rules import render_part
+from ..netfilter.nftables.own_table import INGRESS_MODULE
+from ..own_table.entry_checks import refuse_empty_key
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import Dataplane, DataplanePlan
+from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.own_table.dataplane import OwnTableDataplane
+from ..trace.compare.admission import Admission, meetings
+from .entries import IngressEntry, read_entries, rules_in_family
+from .options import IngressOptions
+
+
+def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
+    if not options.has_desired_state:
+        return OwnTableDataplane(INGRESS_MODULE, lambda _family: None, corrects_sources=False)
+    warnings: list[str] = []
+    entries = read_entries(options.entries or (), warnings)
+    inside = ClusterAddresses.of(cluster_objects(options, objects, warnings) or (), options.pod_networks,
+                                 options.inside)
+    warnings += _ignored(entries, options.families or context.node.families())
+    return OwnTableDataplane(
+        INGRESS_MODULE, lambda family: render_part(family, rules_in_family(entries, family), *inside.in_family(family)),
+        warnings, corrects_sources=False)
+
+
+def _ignored(entries: Sequence[IngressEntry], families: Sequence[str]) -> Iterator[str]:
+    """Yield a warning for each entry that decides about no connection."""
+    deciding: set[str] = set()
+    for family in families:
+        gates = Admission(rules_in_family(entries, family), ())
+        deciding.update(meeting.after.name for meeting in meetings(Admission((), ()), gates))
+    first: dict[str, IngressEntry] = {}
+    for entry in entries:
+        if entry.rules.keys().isdisjoint(families):
+            yield f"{entry.place} is ignored, because this run does not manage {next(iter(entry.rules))}"
+        elif entry.name not in deciding or first.setdefault(entry.name, entry).rules != entry.rules:
+            yield f"{entry.place} is ignored, because earlier entries have all its ports, and the first one decides"
+
+
+def _detect(options: IngressOptions, context: RunContext, earlier: EarlierRuns,
+            objects: Sequence[Any] | None = None) -> Detection[IngressOptions]:
+    """Find the name of the node, and what is inside the cluster."""
+    if not options.has_desired_state:
+        return Detection(options)
+    refuse_empty_key(options, "address", "all addresses of the node")
+    warnings: list[str] = []
+    name, is_node, objects = find_own_node(node_name_of(options.node_name or context.node.hostname()), options,
+                                           cluster_objects(options, objects, warnings), warnings, context.node)
+    detection = Detection(options.with_detected({"node_name": name}), {}, warnings, objects=objects, is_node=is_node)
+    # The node agent reads no rules of other programs, and loads none of that code.
+    from ..inside.detect import SourceEntry, with_inside
+
+    families = sorted({family for entry in read_entries(options.entries or (), []) for family in entry.rules})
+    detection = with_inside(INGRESS_MODULE, detection, context, earlier,
+                            [SourceEntry("entries", families, needs_network=False, is_filter=True)])
+    found = detection.params.inside
+    if found and not context.only_compares and not ClusterAddresses.of(objects or (), options.pod_networks, found).pods:
+        return replace(detection, warnings=[*detection.warnings, (
+            "entries: no network of pods is known, so pods that start later are kept out until the next run. Set "
+            "pod_networks to the network of all pods")])
+    return detection
+
+
+def _kept(options: IngressOptions, _plan: DataplanePlan) -> dict[str, Any]:
+    return options.inside.to_kept() if options.inside else {}
+
+
+INGRESS_FILTER = ModuleDefinition(INGRESS_MODULE, IngressOptions, (), _build, lambda family: DesiredState(family, {}),
+                                  _detect, kept=_kept)

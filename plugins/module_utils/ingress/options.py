@@ -1,0 +1,34 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The options of ``ingress_filter``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from ..cluster.inside import FoundInside
+from ..option_table import option
+from ..reconcile.states import ModuleOptions
+
+
+@dataclass(frozen=True)
+class IngressOptions(ModuleOptions):
+    """A cluster file gives only Nodes and networks, so the list is the one input."""
+
+    INPUTS = ("entries",)
+
+    entries: Sequence[Mapping[str, Any]] | None = option("list", elements="dict", options={
+        "address": {"type": "str"}, "ports": {"type": "list", "elements": "raw", "required": True},
+        "allow": {"type": "list", "elements": "str", "required": True}})
+    pod_networks: Sequence[str] | None = option("list", elements="str")
+    #: What only the controller knows about the cluster; see ``inside/detect.py``.
+    run_addresses: Mapping[str, Any] | None = option("dict")
+    #: None without entries.
+    inside: FoundInside | None = None
+
+    def with_kept(self, kept: Mapping[str, Any]) -> IngressOptions:
+        """Return a copy with what the last run has found to be inside the cluster."""
+        return replace(self, inside=FoundInside.from_kept(kept))
