@@ -26,7 +26,7 @@ _SUBJECTS = {
     "Real connections": r"/connect/|probe|watched",
     "Network policies and Felix": r"polic|felix_",
     "Connection tracking": r"conntrack|flows",
-    "Traffic into and out of the cluster": r"masquerading|egress|host_ports|load_balancer|health_check|client_|reply_",
+    "Traffic into and out of the cluster": r"masquerading|gress|host_ports|load_balancer|health_check|client_|reply_",
     "The pod network": r"/pod_|/networks/|/across/|tunnel|peers|bgp|wireguard|address_conflicts",
     "Pods, endpoints and DNS": r"workloads|listeners|dns|intent",
     "Firewalls, routes and sysctls": r"drops|judge|reverse_path",

@@ -77,7 +77,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states imp
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
 from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state import HostItem, ItemKind
-from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
+from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, ingress_filter
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.end_state import end_state_pins
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.commands import UndoCommand
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier_runs import note_outcomes
@@ -145,7 +145,9 @@ def store_own_entries(host, state_dir):
     results = [host.module(module=floating_ip, mappings=[mapping], **options,
                            named_pods={"mail/smtp-0": ["node1", {"ipv4": "10.244.1.25"}, True]}),
                host.module(module=egress_nat, entries=[{"from": "mail/*", "to": ["192.0.2.1"], "address": "keep"}],
-                           named_pods={"mail/*": [["mail/smtp-0", "node1", ["10.244.1.25"], "uid"]]}, **options)]
+                           named_pods={"mail/*": [["mail/smtp-0", "node1", ["10.244.1.25"], "uid"]]}, **options),
+               host.module(module=ingress_filter, **options,
+                           entries=[{"address": "192.0.2.25", "ports": [25], "allow": ["198.51.100.0/24"]}])]
     assert not any(result.get("failed") for result in results), results
 
 

@@ -15,7 +15,6 @@ from ..agent.commit_confirm import runs
 from ..agent.earlier_runs import read_earlier_runs
 from ..agent.modules import MODULES
 from ..agent.own_entries import has_own_entries, has_pod_names
-from ..agent.pod_entries import POD_MODULES
 from ..audit.audit import ModuleAudit, Read, audit
 from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
@@ -34,6 +33,7 @@ from ..finding import NOTE, Code
 from ..kube_proxy.detect.running import PROXY_ANSWERS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import node_path
+from ..netfilter.nftables.own_table import PREFIXES
 from ..node_state.from_capture import CapturedState, capture
 from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
@@ -196,7 +196,7 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
 
 def _add_pods_of_entries(kernel: KernelState, request: AuditRequest) -> None:
     for name, params in request.modules.items():
-        if name in POD_MODULES and not params["saves"] and (has_pod_names(params) or has_own_entries(params)):
+        if name in PREFIXES and not params["saves"] and (has_pod_names(params) or has_own_entries(params)):
             read_pods_of_entries(kernel, params["state_dir"])
             return
 

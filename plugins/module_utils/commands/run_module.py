@@ -222,10 +222,12 @@ def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions
 
 def _refuse_harm(module: str, options: ModuleOptions, is_own_task: bool, plan: RunPlan, context: RunContext) -> None:
     """Raise ``NetfilterError`` for what a user's task refuses. A role has the verdict for that."""
-    if module == INGRESS_MODULE:
+    # After a flush, an edit can change only the stored list.
+    if module == INGRESS_MODULE and (plan or is_own_task):
         from . import ingress_harms
 
         ingress_harms.refuse_harm(plan, context, is_own_task)
+    if module == INGRESS_MODULE or not plan:
         return
     if options.default_refusal is not None:
         # A run without changes loads no code that compares traffic.

@@ -54,7 +54,8 @@ def diagnose(found: Detection[ProxyParams], cluster: Cluster, context: RunContex
         if not cluster.ports[family] and not any((":" in text) == (family == IPV6) for text in networks):
             continue
         try:
-            view, notes = read_view(context, mode, family, cluster, options, pools, changing, found.objects or ())
+            view, notes = read_view(context, mode, family, cluster, options, pools, changing, found.objects or (),
+                                    with_filter=False)
             findings += map(NOT_DIAGNOSED.finding, notes)
             findings += _family_findings(view, summary, CHECKS)
         except NetfilterError as error:
@@ -64,9 +65,13 @@ def diagnose(found: Detection[ProxyParams], cluster: Cluster, context: RunContex
 
 def read_view(context: RunContext, mode: str, family: str, cluster: Cluster, options: ProxyOptions,
               pools: Iterable[str], changing: Collection[str] = (),
-              objects: Sequence[Any] = ()) -> tuple[NodeView, list[str]]:
-    """Return a node in one address family, and a note for each table that cannot be read. Raises ``NetfilterError``."""
-    rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()])
+              objects: Sequence[Any] = (), with_filter: bool = True) -> tuple[NodeView, list[str]]:
+    """Return a node in one address family, and a note for each table that cannot be read. Raises ``NetfilterError``.
+
+    ``with_filter``: False to judge what happens to the clients that the ingress entries let in.
+    """
+    rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()],
+                                  with_filter=with_filter)
     view = _VIEWS[mode] if mode else PodsOnlyView
     other_backend = () if view.mode.table else _other_backend(context, rules)
     node_view = view(context.node, rules, cluster, options, pools, other_backend, changing, objects)

@@ -12,10 +12,11 @@ import re
 from collections.abc import Sequence
 from itertools import dropwhile
 
-from ..finding import BROKEN, DRIFT, WARNING, Code
+from ..finding import BROKEN, DRIFT, NOTE, WARNING, Code
 from ..messages import one_line
 from ..netfilter.model import IPV4
-from ..netfilter.nftables.own_table import FIP_SNAT
+from ..netfilter.nftables.ingress_rules import entry_name_in
+from ..netfilter.nftables.own_table import FIP_SNAT, INGRESS, is_own_table
 from ..reconcile.drift import NOT_DELIVERED
 from ..trace.evaluate.connection import Exchange
 from ..trace.evaluate.path import End
@@ -45,6 +46,10 @@ OLD_RULES = Code(
 COMPETING_NAT = Code(
     "competing-nat", WARNING, "two nat chains with the same priority translate differently. The kernel does not show "
     "their order", "Delete the nat rules that are out of date")
+KEPT_OUT = Code(
+    "kept-out", NOTE, "only from `explain`: an entry of `node_ingress` drops the connection",
+    "If the client should get in, add it to the key allow of that entry in node_ingress, and write the node. For a new "
+    "node, write this one with an export or a play that has both")
 _mask_of_mark = re.compile(r"--set-xmark \w+/(0x[0-9a-f]+)").search
 
 
@@ -100,6 +105,9 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
     cause = drop_of(exchange)
     if exchange.last.verdict == rules.UNKNOWN:
         return cause._replace(code=UNCERTAIN, outcome=Status.UNKNOWN)
+    step = exchange.deciding_step
+    if step.chain == INGRESS and is_own_table(step.table) and (entry := entry_name_in(step.rule)):
+        return Cause(KEPT_OUT, f"the ingress entry {one_line(entry)} keeps this client out", step)
     cause = engine_cause(cause, view, exchange, is_essential) or cause
     if view and cause.code == NO_ROUTE:
         cause = view.network.with_root_cause(cause)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
+from functools import lru_cache
 from itertools import groupby
 from typing import Any, NamedTuple
 
@@ -44,7 +45,8 @@ def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list
             raise item.error("allow", None, "has no value. To let only pods and nodes in, give an empty list")
         texts = tuple(item.texts(raw, "allow", "allow"))
         if texts not in clients:
-            clients[texts] = _read_clients(item, texts)
+            clients[texts], about_them = _read_clients(f"entries[{index}]", texts)
+            warnings += about_them
         entries.append(_read_entry(item, f"entries[{index}]", raw, clients[texts]))
     return entries
 
@@ -82,11 +84,15 @@ def _name(network: Network | None, ranges: Sequence[PortRange]) -> str:
     return f"{network.text.removesuffix('/32') if network.family == IPV4 else network.text}:{'_'.join(texts)}"
 
 
-def _read_clients(item: FieldReader, texts: Sequence[str]) -> dict[str, tuple[str, ...]]:
-    """Return ``IngressRule.allow`` by family."""
+# A review reads the old and the new list several times each.
+@lru_cache(maxsize=4096)
+def _read_clients(place: str, texts: tuple[str, ...]) -> tuple[Mapping[str, tuple[str, ...]], Sequence[str]]:
+    """Return ``IngressRule.allow`` by family, and the warnings."""
+    warnings: list[str] = []
+    item = FieldReader(place, {}, warnings)
     networks = [read_network(item, f"allow[{index}]", text, or_address=True) for index, text in enumerate(texts)
                 if text not in _ALL_ADDRESSES]
     clients = {family: clients_of([network.text for network in networks if network.family == family])
                for family in FAMILIES}
     return {**clients, **{family: (EVERYBODY,) for text, family in _ALL_ADDRESSES.items()
-                          if text in texts or clients[family] == (text,)}}
+                          if text in texts or clients[family] == (text,)}}, warnings

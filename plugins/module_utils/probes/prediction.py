@@ -10,7 +10,7 @@ from threading import Lock
 
 from ..diagnosis.cause import Cause, Status
 from ..diagnosis.intent import RESTRICTED
-from ..diagnosis.judge import judge
+from ..diagnosis.judge import KEPT_OUT, judge
 from ..diagnosis.networks.all_cnis import hidden_policies
 from ..diagnosis.policies.denial import NETWORK_POLICY
 from ..netfilter.errors import NetfilterError
@@ -94,7 +94,7 @@ def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: Ru
 def _failure(connection: Connection, causes: Sequence[Cause]) -> Prediction:
     for cause in causes:
         # Calico's profiles are policies, too.
-        if cause.code in (NETWORK_POLICY, RESTRICTED):
+        if cause.code in (NETWORK_POLICY, RESTRICTED, KEPT_OUT):
             return Prediction(connection, Expectation.DENIED, cause.evidence, connection.source)
     return Prediction(connection, Expectation.STOPPED, causes[0].evidence, connection.source)
 

@@ -83,8 +83,7 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
             raise NetfilterError(warning.evidence)
         context.warnings.append(warning)
         return summarize()._replace(obstacle=warning.evidence if changed else "")
-    if plan:
-        context.check_harm(plan, context)
+    context.check_harm(plan, context)
     if not writes:
         if last and not options.check_mode:
             last.replace(planned)

@@ -43,7 +43,7 @@ ROUTE = Code("route", WARNING, "from IPVS mode: service addresses are no longer 
 INPUT_RULES = Code(
     "input_rules", WARNING, "from IPVS mode: rules in INPUT or OUTPUT drop some connections to a service. After the "
     "switch, they no longer do",
-    "If that is intended, also drop them in PREROUTING of the table raw or mangle. Otherwise accept them now")
+    "If that is intended, give these ports an entry in node_ingress. Otherwise accept them now")
 
 
 def _check(switch: Switch) -> Iterator[Finding]:

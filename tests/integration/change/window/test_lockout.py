@@ -190,7 +190,7 @@ def test_an_unknown_effect_on_the_port_stops_only_a_change_that_can_concern_it(h
 
 
 def test_the_ssh_session_is_found_although_sudo_has_removed_its_variable():
-    script = f"from {lockout.__name__} import _ssh_server; print(*_ssh_server())"
+    script = f"from {lockout.__name__} import ssh_session; print(*ssh_session().used)"
     output = subprocess.check_output(["/bin/sh", "-c", 'env -i "$0" -c "$1"; true', sys.executable, script], text=True,
                                      env={"SSH_CONNECTION": "192.0.2.1 40000 192.0.2.11 2200"})
     assert output == "192.0.2.11 2200\n"

@@ -1,0 +1,88 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""``node_ingress`` in reviews, writes, audits and explanations."""
+
+from __future__ import annotations
+
+import re
+from contextlib import ExitStack
+
+import pytest
+from support.harness.fleet import Fleet
+from support.networks.addressed_node import cluster_node
+from support.networks.own_pods import FLOATING_IP, MAPPING, PORT, ROUTER, own_pods
+from support.networks.remote_node import SSH_PORT, running_controller, start_sshd
+from support.networks.tried_site import tried_site
+
+pytestmark = [pytest.mark.slow, pytest.mark.play]
+MAIL = "mail/smtp-0"
+CLOSED = {"address": FLOATING_IP, "ports": [PORT], "allow": []}
+NAME = f"{FLOATING_IP}:{PORT}/tcp"
+
+
+@pytest.fixture
+def site():
+    with own_pods() as created:
+        created.start(MAIL, 1, 25)
+        yield created
+
+
+@pytest.mark.ci
+def test_an_entry_is_written_audited_opened_and_undone_without_an_export(site, tmp_path):
+    variables = {"node_egress": [], "node_ingress__mail": [CLOSED],
+                 "node_expect": [{"from": ROUTER, "to": f"{FLOATING_IP}:{PORT}", "works": False}]}
+    fleet = site.fleet(tmp_path, **variables)
+    written = fleet.run("site.yml").ok().flat
+    assert f"+ ingress entry {NAME}: allows only pods and nodes" in written and "without effect" not in written
+    assert (site.reached(), site.reached(client=site.nodes[2])) == ("", MAIL)
+
+    opened = {"node_ingress__mail": [{**CLOSED, "allow": [ROUTER]}], "node_expect": []}
+    refusal = fleet.run("site.yml", **opened).failed(f"the edit lets in {ROUTER} to {PORT}/tcp").flat
+    fleet.run("site.yml", nodenet_accept=re.search(rf"nodenet_accept=({NAME}@\w+)", refusal)[1], **opened).ok()
+    assert site.reached() == MAIL
+    site.nodes[1].kill_pod_followers()
+    fleet.playbook("verify").failed("port-open", "forbidden-open", "does not run")
+    fleet.playbook("rollback").ok()
+    assert site.reached() == ""
+
+
+def test_explain_names_the_entry(site, tmp_path):
+    fleet = site.fleet(tmp_path, node_egress=[], node_ingress=[CLOSED], node_cluster="cluster.json",
+                       node_kube_nat=False)
+    fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List",
+                                 "items": [cluster_node(number, f"192.0.2.1{number}") for number in (1, 2)]})
+    fleet.run("site.yml", calico_nat_floating_ip_mappings=[{**MAPPING, "internal": "10.244.1.25"}]).ok()
+    answer = fleet.playbook("explain", source=ROUTER, destination=f"{FLOATING_IP}:{PORT}")
+    answer.failed(f"the ingress entry {NAME} keeps this client out", "add it to the key allow")
+    assert "nft insert" not in answer.flat
+
+
+@pytest.mark.parametrize("has_export", [False, True])
+def test_the_review_of_a_new_node_names_the_nodes_to_write(site, tmp_path, has_export):
+    variables = {"node_prerequisites": False, "persistence_units": "never", "node_kube_nat": False,
+                 "node_ingress": [{"ports": [PORT], "allow": []}], "node_pod_networks": ["10.244.0.0/16"],
+                 **({"node_cluster": "cluster.json", "node_name": "{{ inventory_hostname }}"} if has_export else {})}
+    fleet = Fleet(tmp_path, {"node1": site.nodes[1]}, **variables)
+    fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List", "items": [cluster_node(1, "192.0.2.11")]})
+    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
+    fleet.run("site.yml").ok()
+    fleet = Fleet(tmp_path, {"node1": site.nodes[1], "node2": site.nodes[2]}, **variables)
+    with site.nodes[1].listen("0.0.0.0", PORT):
+        assert "node1 must be written before it can join" in fleet.run("site.yml", "--check", "--limit=node2").ok().flat
+        assert "node1 must be written before it can join" in fleet.run("site.yml").ok().flat
+        site.nodes[2].connect("192.0.2.11", PORT).close()
+    assert not fleet.run("site.yml").ok().changed()
+
+
+def test_no_name_accepts_a_lockout_over_ssh(tmp_path):
+    with ExitStack() as stack:
+        site = stack.enter_context(tried_site(tmp_path))
+        connection = start_sshd(stack, site, 1)
+        site.fleet.write("extra.json", {**connection, "nodenet_accept": ["*"], "node_refuse": [],
+                                        "node_ingress": [{"ports": [SSH_PORT], "allow": ["203.0.113.0/24"]}]})
+        with (tmp_path / "out").open("w") as output, running_controller(site, "-e@extra.json", "--limit=node1",
+                                                                        output=output) as controller:
+            assert controller.wait(300) != 0
+        assert f"the ingress entry {SSH_PORT}/tcp would lock out Ansible" in (tmp_path / "out").read_text()
+        assert "nodenet" not in site.hosts["node1"].exec("nft", "list", "tables")
