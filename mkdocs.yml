@@ -41,6 +41,7 @@ nav:
       - Modules in your tasks: guide/modules.md
       - Review, write, undo: runbook.md
       - Recipes: guide/recipes.md
+      - Who may connect: ingress.md
       - Molecule: molecule.md
       - CI and AWX: ci.md
       - Audit and explain: audit.md

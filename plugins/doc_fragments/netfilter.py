@@ -144,14 +144,20 @@ detected:
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
 entry_effects:
-  description: Whether packets do what each pool, floating IP, blocked range or egress entry asks for. An item has
-    C(kind), C(entry), C(family) and C(state), which is V(in_effect), V(without_effect) or V(unknown). C(reason)
+  description: Whether packets do what each pool, floating IP, blocked range, ingress or egress entry asks for. An item
+    has C(kind), C(entry), C(family) and C(state), which is V(in_effect), V(without_effect) or V(unknown). C(reason)
     explains the last two.
-  returned: by a task of C(calico_masq), C(floating_ip), C(service_loop_block) or C(egress_nat), for O(state=present)
-    without O(saves)
+  returned: by a task of a module with such entries, for O(state=present) without O(saves)
   type: list
   elements: dict
   version_added: 0.13.0
+ingress_edits:
+  description: The ingress entries that change. An item has C(entry), C(kind), C(change), and as texts its C(harms) and
+    its other C(effects). It takes the place of RV(traffic).
+  returned: by a task of C(ingress_filter) in check mode, if something changes
+  type: list
+  elements: dict
+  version_added: 0.15.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode

@@ -99,6 +99,19 @@ detected:
   description: Value and source of each option that the module detected because the task did not set it.
   returned: for O(state=present) and O(state=rendered)
   type: dict
+entry_effects:
+  description: Whether packets do what each pool, floating IP, blocked range, ingress or egress entry
+    asks for.
+  returned: by a task of a module with such entries, for O(state=present) without O(saves)
+  type: list
+  elements: dict
+  version_added: 0.13.0
+ingress_edits:
+  description: The ingress entries that change.
+  returned: by a task of C(ingress_filter) in check mode, if something changes
+  type: list
+  elements: dict
+  version_added: 0.15.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode

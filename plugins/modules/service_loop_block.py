@@ -118,9 +118,9 @@ detected:
   returned: for O(state=present) and O(state=rendered)
   type: dict
 entry_effects:
-  description: Whether packets do what each pool, floating IP, blocked range or egress entry asks for.
-  returned: by a task of C(calico_masq), C(floating_ip), C(service_loop_block) or C(egress_nat), for O(state=present)
-    without O(saves)
+  description: Whether packets do what each pool, floating IP, blocked range, ingress or egress entry
+    asks for.
+  returned: by a task of a module with such entries, for O(state=present) without O(saves)
   type: list
   elements: dict
   version_added: 0.13.0

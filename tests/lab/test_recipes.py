@@ -155,6 +155,21 @@ def test_give_a_namespace_its_own_source_address_and_exempt_a_network(site):
     assert [site.reply("pod2", server).client for server in (partner, office)] == [node_address(2), "10.244.2.20"]
 
 
+def test_open_a_node_port_only_to_the_office(site):
+    office = "198.51.100.70"
+    site.set_up()
+    site.cleanup.callback(site.type, "ansible-playbook -i inventory.yml metal.nodenet.remove -e 'nodenet_accept=*'")
+    follow_blocks(site, recipe("Open a node port only to the office"))
+    site.review_and_write()
+    assert site.probe("client", node_address(1), 30081) is None
+    site.add("client", f"address {office}/32 dev eth0")
+    site.add("client", f"route {node_address(1)} dev eth0 src {office}")
+    site.add("node1", f"route {office} via {OUTSIDE}")
+    assert site.reply("client", node_address(1), 30081).server == "server1"
+    assert site.probe("client", node_address(1), 30082) is None
+    assert site.reply("pod2", node_address(1), 30082).server == "server2"
+
+
 def test_add_a_node_to_followed_ones(site):
     add, install_follower = recipe("Add a node")
     site.set_up()

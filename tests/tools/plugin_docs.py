@@ -55,7 +55,7 @@ NOT_FOR_TASKS = "Internal."
 OTHERS = "other variables"
 DETAILS = yaml.safe_load(Path(__file__).with_name("module_details.yml").read_text(encoding="utf-8"))
 _documentation = re.compile(r'^DOCUMENTATION = r"""(.*?)"""', re.DOTALL | re.MULTILINE)
-_WITH_ENTRIES = ("calico_masq", "floating_ip", "service_loop_block")
+_WITH_ENTRIES = ("calico_masq", "floating_ip", "service_loop_block", "egress_nat", "ingress_filter")
 _return = re.compile(r'(?<=^RETURN = r""").*?(?=""")', re.DOTALL | re.MULTILINE)
 _markup = re.compile(r"\b(RV|O|V|C|I|B|E|M|P)\(((?:[^()]|\([^()]*\))*)\)")
 
@@ -124,7 +124,8 @@ def _modules() -> Iterator[tuple[Path, str]]:
 def all_returns(module: str) -> dict[str, Any]:
     """Return the whole documentation of a rule module's return values."""
     values = yaml.safe_load(ModuleDocFragment.RETURN)
-    return {name: value for name, value in values.items() if name != "entry_effects" or module in _WITH_ENTRIES}
+    only_of = {"entry_effects": _WITH_ENTRIES, "ingress_edits": ["ingress_filter"]}
+    return {name: value for name, value in values.items() if module in only_of.get(name, [module])}
 
 
 def _return_block(module: str) -> str:

@@ -11,6 +11,6 @@ POD_MOVED = Code(
     "pod-moved", WARNING, "a pod of an egress entry has ended, and no other pod has its address. Its rule is not "
     "compared", "Write again, or wait for healing", whole_node=True)
 PODS_NOT_FOLLOWED = Code(
-    "pods-not-followed", WARNING, "entries name pods, but the service that follows them is stopped, hangs or fails. A "
-    "new pod has its rules only after the next healing",
+    "pods-not-followed", WARNING, "entries name pods or close ports, but the service for them is stopped, hangs or "
+    "fails. Only the next healing gives a new pod its rules, and closes the ports after a flush",
     "Read journalctl -u nodenet-pods -u nodenet-follow. A write starts nodenet-pods again", whole_node=True)

@@ -29,8 +29,9 @@ argument_specs:
       prerequisites_nftables:
         description:
           - Install nft. That is the default if C(kube_nat_mode) or C(calico_nat_dataplane) is V(nftables),
-            and for a host with entries in C(node_egress), or with a floating IP that has C(announce), C(outgoing) or
-            C(ports). Set V(true) if a node lacks nft and you leave both to detection.
+            and for a host with entries in C(node_egress) or C(node_ingress), or with a floating IP that has
+            C(announce), C(outgoing) or C(ports).
+            Set V(true) if a node lacks nft and you leave both to detection.
         type: bool
       prerequisites_br_netfilter:
         description:

@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.modules import ingress_filter
 
+from support.harness.agent import Agent
 from support.harness.node import Result, node
 from support.networks.tried_site import routed_pod
 from support.samples.builders import endpoint_slice, service
@@ -29,7 +30,9 @@ class FilteredNode:
     """The node has no ingress entries yet."""
 
     def __init__(self, stack: ExitStack, folder: Path) -> None:
-        self.node, self.clients, self.folder = stack.enter_context(node()), stack.enter_context(node()), folder
+        self.node, self.clients = stack.enter_context(node()), stack.enter_context(node())
+        self.agent = Agent(self.node, folder)
+        stack.callback(self.agent.kill_timer)
         self.node.forward()
         self.node.ip("link", "add", "eth0", "up", "type", "veth", "peer", "name", "eth0", "netns", self.clients.name)
         for host, addresses in ((self.node, (NODE, NODE6)), (self.clients, (OFFICE, OFFICE6, NEIGHBOUR, NEIGHBOUR6))):
@@ -44,7 +47,7 @@ class FilteredNode:
 
     def arguments(self, entries: Any, **more: Any) -> dict[str, Any]:
         return {"module": ingress_filter, "entries": entries, "pod_networks": ["10.244.0.0/16"],
-                "state_dir": str(self.folder / "state"), **more}
+                "state_dir": str(self.agent.folder), **more}
 
     def run(self, entries: Any, check: bool = False, **more: Any) -> Result:
         return self.node.module(check, **self.arguments(entries, **more))

@@ -15,7 +15,7 @@ from .records import EffectState, EntryEffect
 
 WITHOUT_EFFECT = Code(
     "without-effect", WARNING,
-    "the rules of a pool, floating IP, blocked range or egress entry are present, but packets do not do what it asks "
+    "the rules of a pool, floating IP, blocked range or other entry are present, but packets do not do what it asks "
     "for",
     "Remove the cause that the message names. docs/other-programs.md says what works beside each CNI")
 

@@ -30,7 +30,7 @@ from ..evaluate.rule_set import RuleSet
 from ..evaluate.summaries import Summaries
 from ..model.limits import MOST_STEPS, Budget
 from ..model.packets import NEW, Branch, Packets, Step
-from ..model.ranges import Ranges, complement, intersect, subtract, union
+from ..model.ranges import LOOPBACK_INTERFACE, Ranges, complement, intersect, subtract, union
 from ..model.rules import ACCEPT, DNAT, DROP, REJECT
 from ..model.values import network_ranges
 from .affected import AffectedDestinations, Destination
@@ -160,7 +160,8 @@ class _Firewall:
         shapes = Shapes([rules]) if len(destinations) > FEWEST_DESTINATIONS else None
         for destination in destinations:
             addresses = subtract(destination.addresses, unreachable)
-            packets = destination.packets._replace(source=clients, destination=addresses, state=NEW)
+            packets = destination.packets._replace(source=clients, destination=addresses, state=NEW,
+                                                   in_interface=complement(LOOPBACK_INTERFACE))
             shape = shapes.of(packets) if shapes and addresses else None
             key = shape.key if shape else packets
             if addresses and key not in seen:

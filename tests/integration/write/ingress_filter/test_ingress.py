@@ -10,7 +10,6 @@ import socket
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
-from ansible_collections.metal.nodenet.plugins.modules import commit_guard
 from support.harness.waiting import wait_until
 from support.networks.filtered_node import (
     NEIGHBOUR,
@@ -85,7 +84,7 @@ def test_bad_input_is_refused_before_any_write(site):
             ({"address": "node1"}, "entries[1]: address: 'node1' is not"), ({"address": ""}, "address: '' is not")]:
         result = site.run([FOR_OFFICE, {**FOR_OFFICE, **change}])
         assert result["failed"] and message in result["msg"], result
-    assert "that pod would be kept out" in site.run([FOR_OFFICE], pod_networks=["10.9.0.0/16"])["msg"]
+    assert "that pod would be kept out" in site.run([FOR_OFFICE], run_addresses={"pods": ["10.9.0.5"]})["msg"]
     assert site.tables() == []
     hidden = [{"ports": ["1-65535"], "allow": []}, FOR_OFFICE]
     assert "entries[1] is ignored, because earlier entries" in str(site.run(hidden, check=True)["warnings"])
@@ -103,7 +102,6 @@ def test_bad_input_is_refused_before_any_write(site):
 @pytest.mark.sampled(every=4)
 def test_a_task_that_lets_more_clients_in_is_refused(site, entries, message, is_flushed):
     site.write([FOR_OFFICE], remember=True)
-    site.node.kill_pod_followers()
     if is_flushed:
         site.node.exec("nft", "flush ruleset")
     before = site.tables()
@@ -144,6 +142,7 @@ def test_an_entry_that_locks_ansible_out_is_always_refused(site, monkeypatch):
                                     "insert rule ip nodenet ingress accept", "add table ip nodenet { flags dormant; }"])
 @pytest.mark.sampled(every=3)
 def test_the_service_closes_the_ports_again(site, damage):
+    site.agent.install()
     site.write([FOR_OFFICE])
     written = site.tables()
     for _attempt in range(2):
@@ -158,16 +157,13 @@ def test_the_service_closes_the_ports_again(site, damage):
 @pytest.mark.slow
 @pytest.mark.parametrize("old", [[], [FOR_OFFICE]])
 def test_the_service_leaves_a_rollback_as_it_is(site, old):
-    def guard(state):
-        result = site.node.module(module=commit_guard, state=state, run_id="run-1", state_dir=f"{site.folder}/state")
-        assert not result.get("failed"), result["msg"]
-
+    site.agent.install()
     site.write(old, remember=True)
     before = site.tables()
-    guard("armed")
+    site.agent.armed()
     site.write([{**FOR_OFFICE, "allow": [NEIGHBOUR]}], remember=True, guard="run-1")
     site.assert_clients(NODE_PORT, [NEIGHBOUR], [OFFICE])
-    guard("rolled_back")
+    assert not site.agent.guard("rolled_back", "run-1").get("failed")
     assert site.tables() == before
     site.node.exec("nft", "flush ruleset")
     wait_until(lambda: site.tables() == before and bool(site.node.pod_followers()) == bool(old), "it has settled", 30)

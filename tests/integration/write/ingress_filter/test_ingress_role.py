@@ -13,7 +13,7 @@ from support.harness.fleet import Fleet
 from support.networks.addressed_node import cluster_node
 from support.networks.own_pods import FLOATING_IP, MAPPING, PORT, ROUTER, own_pods
 from support.networks.remote_node import SSH_PORT, running_controller, start_sshd
-from support.networks.tried_site import tried_site
+from support.networks.tried_site import TriedSite
 
 pytestmark = [pytest.mark.slow, pytest.mark.play]
 MAIL = "mail/smtp-0"
@@ -77,12 +77,10 @@ def test_the_review_of_a_new_node_names_the_nodes_to_write(site, tmp_path, has_e
 
 def test_no_name_accepts_a_lockout_over_ssh(tmp_path):
     with ExitStack() as stack:
-        site = stack.enter_context(tried_site(tmp_path))
-        connection = start_sshd(stack, site, 1)
-        site.fleet.write("extra.json", {**connection, "nodenet_accept": ["*"], "node_refuse": [],
-                                        "node_ingress": [{"ports": [SSH_PORT], "allow": ["203.0.113.0/24"]}]})
-        with (tmp_path / "out").open("w") as output, running_controller(site, "-e@extra.json", "--limit=node1",
-                                                                        output=output) as controller:
+        site = TriedSite(stack, tmp_path)
+        site.set([], {"node1": start_sshd(stack, site, 1)}, nodenet_accept=["*"], node_refuse=[],
+                 node_ingress=[{"ports": [SSH_PORT], "allow": ["203.0.113.0/24"]}])
+        with (tmp_path / "out").open("w") as output, running_controller(site, "-lnode1", output=output) as controller:
             assert controller.wait(300) != 0
         assert f"the ingress entry {SSH_PORT}/tcp would lock out Ansible" in (tmp_path / "out").read_text()
         assert "nodenet" not in site.hosts["node1"].exec("nft", "list", "tables")
