@@ -27,10 +27,10 @@ from ..cluster.workloads import WORKLOADS
 from ..egress.entries import read_entries
 from ..egress.module import MissingAddressError, exported_pods
 from ..egress.options import EgressOptions
-from ..finding import BROKEN, Code
+from ..finding import BROKEN, DRIFT, Code
 from ..messages import first_names
-from ..netfilter.nftables.egress_rules import EgressRule, rules_in
-from ..netfilter.nftables.own_table import EGRESS_MODULE
+from ..netfilter.nftables.egress_rules import KEEP, EgressRule, rule_in, rules_in
+from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.nftables.spelling import networks_in
 from ..netfilter.rules.addresses import family_of
 from ..pods.directory import Binding
@@ -46,6 +46,9 @@ EGRESS_ADDRESS_LOST = Code(
     "egress-address-lost", BROKEN, "the node has pods of an egress entry, and lacks the entry's address",
     "Give the node that address again if no other node has it, or correct the entry in node_egress")
 
+EGRESS_RULE_MISSING = Code(
+    "egress-rule-missing", DRIFT, "the node has pods of an egress entry, and no rule with the entry's address",
+    "Review and write again")
 #: A rule has the addresses of single pods. A larger network is an edit.
 _MOST_ADDRESSES = 4096
 
@@ -68,6 +71,9 @@ def compare_egress(detection: Detection[EgressOptions], context: RunContext,
             return RunResult()
         return RunResult(not_compared=f"the node lacks the address {error.address}, and the saved files do not show "
                                       f"whether it has pods of {error.source}. metal.nodenet.collect saves that")
+    if missing := _without_rule(result):
+        context.warnings.append(EGRESS_RULE_MISSING.finding(
+            "the node lacks the rules that give its pods these addresses", missing, module=EGRESS_MODULE))
     if not sources.uncompared:
         return result
     if node.has(LOCAL_PODS):
@@ -77,6 +83,15 @@ def compare_egress(detection: Detection[EgressOptions], context: RunContext,
     return result._replace(not_compared=(
         f"the rules and the cluster's objects disagree about the pods at {first_names(sorted(sources.uncompared))}, "
         "and the saved files do not show which pods the node had. metal.nodenet.collect saves that"))
+
+
+def _without_rule(result: RunResult) -> list[str]:
+    """Return the addresses that the node should give to pods, and that none of its rules has."""
+    missing = set()
+    for before, after in (sides for plan in result.plans for sides in plan.rules_in(EGRESS)):
+        present, desired = ({rule.address for rule in map(rule_in, texts) if rule} for texts in (before, after))
+        missing |= desired - present
+    return sorted(missing - {"", KEEP})
 
 
 def _sources_with_families(options: EgressOptions, context: RunContext) -> set[tuple[str, str]]:

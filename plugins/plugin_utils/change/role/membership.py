@@ -11,6 +11,7 @@ from typing import Any
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 
+from ...common.cluster.host_nodes import is_named
 from ...common.node.membership import lacks_node, note_host
 from ...common.node.rule_request import module_cluster
 from ...common.runtime.time_limit import NodeTimeout, set_timeout
@@ -64,8 +65,5 @@ def with_export(action: Any, variables: Variables) -> tuple[Variables, Any]:
 
 
 def _is_named(variables: Variables, options: Options) -> bool:
-    """Return whether the user has named this host. A template that repeats each host's own name says nothing."""
-    name, host = str(options.values.get("node_name") or "").lower(), str(variables.raw["inventory_hostname"]).lower()
-    if name not in (host, host.partition(".")[0]):
-        return bool(name)
-    return str(variables.raw.get(options.variables.get("node_name", ""))).lower() == name
+    return is_named(str(variables.raw["inventory_hostname"]), options.values.get("node_name"),
+                    variables.raw.get(options.variables.get("node_name", "")))

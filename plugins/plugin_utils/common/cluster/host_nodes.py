@@ -94,6 +94,14 @@ def is_decision(node_name: object, host: str) -> bool:
     return bool(node_name) and str(node_name).lower() != host.lower()
 
 
+def is_named(host: str, node_name: object, template: object) -> bool:
+    """Return whether the user has named a host. A template that repeats each host's own name says nothing."""
+    name = str(node_name or "").lower()
+    if name not in (host.lower(), host.lower().partition(".")[0]):
+        return bool(name)
+    return str(template).lower() == name
+
+
 def node_candidates(cluster_file: str, node_name: object, variables: Variables, is_own_host: bool = True) -> list[str]:
     """Return the option ``node_candidates`` for the host of a task. Raises ``ClusterFileError``.
 

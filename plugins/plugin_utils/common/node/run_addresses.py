@@ -17,7 +17,7 @@ from ansible.module_utils.common.validation import check_type_dict, check_type_l
 
 from ....module_utils.agent.own_entries import has_filter
 from ....module_utils.cluster.lenient import value_at
-from ..cluster.host_nodes import InventoryHost, node_index
+from ..cluster.host_nodes import InventoryHost, is_named, node_index
 from ..cluster.saved_pods import saved_cluster_pods
 from ..files import once_per_run
 from ..host_notes import HostNotes
@@ -70,8 +70,10 @@ def _is_joining(host: str, cluster_file: str, variables: Variables) -> bool:
     """A host that is no Node gets rules only if it has a ``node_name``."""
     # The files of a host outside the run can need another vault password.
     with suppress(AnsibleError):
-        name = variables.raw["hostvars"][host].get("node_name")
-        return bool(name) and not node_index(cluster_file).candidates(InventoryHost(str(name)))
+        hostvars = variables.raw["hostvars"]
+        name = hostvars[host].get("node_name")
+        if name and not node_index(cluster_file).candidates(InventoryHost(str(name))):
+            return is_named(host, name, hostvars.raw_get(host).get("node_name"))
     return False
 
 

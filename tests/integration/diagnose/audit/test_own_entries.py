@@ -102,6 +102,7 @@ def test_a_healthy_node_is_quiet_and_one_without_the_table_differs(site):
     site.nft("delete table ip nodenet")
     assert {(finding["module"], finding["severity"]) for finding in site.findings(*ALL)} >= {
         ("floating_ip", "drift"), ("egress_nat", "drift")}
+    assert site.alarms()["egress-rule-missing"] == [OWN]
 
 
 def test_a_rule_must_not_give_its_address_to_another_pod(site):

@@ -68,6 +68,11 @@ def test_the_review_of_a_new_node_names_the_nodes_to_write(site, tmp_path, has_e
     fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
     fleet.run("site.yml").ok()
     fleet = Fleet(tmp_path, {"node1": site.nodes[1], "node2": site.nodes[2]}, **variables)
+    if has_export:
+        # A host that gets nothing is no node.
+        assert not fleet.run("site.yml").ok().changed()
+        (tmp_path / "host_vars").mkdir()
+        fleet.write("host_vars/node2.json", {"node_name": "node2"})
     with site.nodes[1].listen("0.0.0.0", PORT):
         assert "node1 must be written before it can join" in fleet.run("site.yml", "--check", "--limit=node2").ok().flat
         assert "node1 must be written before it can join" in fleet.run("site.yml").ok().flat
