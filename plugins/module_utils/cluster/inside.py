@@ -19,6 +19,7 @@ from ..messages import short_repr
 from ..netfilter.rules.addresses import family_of, parse_address, parse_network
 from ..reconcile.context import RunContext
 from ..reconcile.states import KEPT_INSIDE
+from .kept_fields import NODE_ANNOTATIONS
 from .lenient import list_or_empty, mappings_among, value_at
 
 
@@ -120,6 +121,12 @@ def pod_cidrs(objects: Sequence[Any]) -> list[str]:
     return networks_among(chain.from_iterable(
         (value_at(node, "spec", "podCIDR"), *list_or_empty(value_at(node, "spec", "podCIDRs")))
         for node in _of_kind(objects, "Node")))
+
+
+def addresses_of_cni(objects: Sequence[Any]) -> list[str]:
+    """Return the addresses with which Calico or flannel send from each Node. Its status need not have them."""
+    return _addresses(str(value_at(node, "metadata", "annotations", name)).partition("/")[0]
+                      for node in _of_kind(objects, "Node") for name in NODE_ANNOTATIONS)
 
 
 def closed_pools(objects: Sequence[Any]) -> list[str]:

@@ -24,7 +24,7 @@ MARKER_KIND = "EmptyKind"
 POOL_RULE_FIELDS = ("cidr", "natOutgoing", "allowedUses")
 #: What Calico and flannel publish about a node's part of the pod network.
 CALICO_PREFIX, FLANNEL_PREFIX = "projectcalico.org/", "flannel.alpha.coreos.com/"
-_NODE_ANNOTATIONS = (
+NODE_ANNOTATIONS = (
     *(CALICO_PREFIX + name for name in (
         "IPv4Address", "IPv6Address", "IPv4IPIPTunnelAddr", "IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr")),
     *(FLANNEL_PREFIX + name for name in (
@@ -52,7 +52,7 @@ KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
     },
     "Node": {
         **_TYPE,
-        "metadata": {"name": True, "labels": True, "annotations": dict.fromkeys(_NODE_ANNOTATIONS, True)},
+        "metadata": {"name": True, "labels": True, "annotations": dict.fromkeys(NODE_ANNOTATIONS, True)},
         "spec": {"podCIDR": True, "podCIDRs": True},
         # Without the times of conditions, which change with each heartbeat.
         "status": {"addresses": True, "nodeInfo": {"kubeProxyVersion": True, "kubeletVersion": True},

@@ -70,8 +70,8 @@ def read_view(context: RunContext, mode: str, family: str, cluster: Cluster, opt
 
     ``with_filter``: False to judge what happens to the clients that the ingress entries let in.
     """
-    rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()],
-                                  with_filter=with_filter)
+    rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()])
+    rules = rules if with_filter else rules.unfiltered()
     view = _VIEWS[mode] if mode else PodsOnlyView
     other_backend = () if view.mode.table else _other_backend(context, rules)
     node_view = view(context.node, rules, cluster, options, pools, other_backend, changing, objects)

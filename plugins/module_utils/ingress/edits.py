@@ -14,6 +14,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from fnmatch import fnmatchcase
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
@@ -21,10 +22,11 @@ from ..messages import first_names, one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import working_paths
 from ..netfilter.model import IPV6
-from ..netfilter.nftables.ingress_rules import EVERYBODY, IngressRule, rules_in
+from ..netfilter.nftables.ingress_rules import EVERYBODY, POD_LINKS, IngressRule, knows_pods_by_links, rules_in
 from ..netfilter.nftables.model import NftTable
 from ..netfilter.nftables.own_table import INGRESS_MODULE, inner_addresses, part_of
 from ..netfilter.nftables.plan import TablePlan
+from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.node_harm import KEPT_OUT, OPENED, NodeHarm
 from ..trace.compare.admission import Admission, Meeting, meetings, port_key, ports_by_protocol
@@ -63,8 +65,11 @@ class FamilyEdit:
         self.before, self.after = self._admission(self.present, self.old_part), self._admission(self.new, self.new_part)
 
     def _admission(self, rules: Sequence[IngressRule], part: NftTable | None) -> Admission:
-        inside = union(network_ranges(text) for texts in inner_addresses(part, INGRESS_MODULE) for text in texts)
-        return Admission(rules, self.host.local, inside)
+        inside = [text for texts in inner_addresses(part, INGRESS_MODULE) for text in texts]
+        if knows_pods_by_links(part):
+            inside += [route.network for route in self._node.read(NETWORK).routes.get(self.host.family, ())
+                       if any(fnmatchcase(link, pattern) for link in route.interfaces for pattern in POD_LINKS)]
+        return Admission(rules, self.host.local, union(map(network_ranges, inside)))
 
     @cached_property
     def edited(self) -> list[Meeting]:

@@ -7,14 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from ipaddress import ip_address
 from typing import Any
 
 from ..cluster.input import cluster_objects, node_name_of
-from ..cluster.inside import ClusterAddresses
+from ..cluster.inside import ClusterAddresses, addresses_of_cni
 from ..cluster.own_node import find_own_node
-from ..netfilter.model import DesiredState
-from ..netfilter.nftables.ingress_rules import render_part
+from ..netfilter.model import FAMILIES, DesiredState
+from ..netfilter.nftables.ingress_rules import POD_LINKS, render_part
 from ..netfilter.nftables.own_table import INGRESS_MODULE
+from ..netfilter.rules.addresses import family_of
+from ..node_state.state import NodeState
 from ..own_table.entry_checks import refuse_empty_key
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
@@ -30,9 +33,12 @@ def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunC
         return OwnTableDataplane(INGRESS_MODULE, lambda _family: None, corrects_sources=False)
     warnings: list[str] = []
     entries = read_entries(options.entries or (), warnings)
-    inside = ClusterAddresses.of(cluster_objects(options, objects, warnings) or (), options.pod_networks,
-                                 options.inside)
-    warnings += _ignored(entries, options.families or context.node.families())
+    objects = cluster_objects(options, objects, warnings) or ()
+    inside = ClusterAddresses.of(objects, options.pod_networks, options.inside).joined(
+        [ClusterAddresses(nodes=addresses_of_cni(objects))])
+    families = options.families or context.node.families()
+    warnings += _ignored(entries, families)
+    warnings += _left_open(entries, families, context.node)
     return OwnTableDataplane(
         INGRESS_MODULE, lambda family: render_part(family, rules_in_family(entries, family), *inside.in_family(family)),
         warnings, corrects_sources=False)
@@ -50,6 +56,15 @@ def _ignored(entries: Sequence[IngressEntry], families: Sequence[str]) -> Iterat
             yield f"{entry.place} is ignored, because this run does not manage {next(iter(entry.rules))}"
         elif entry.name not in deciding or first.setdefault(entry.name, entry).rules != entry.rules:
             yield f"{entry.place} is ignored, because earlier entries have all its ports, and the first one decides"
+
+
+def _left_open(entries: Sequence[IngressEntry], families: Sequence[str], node: NodeState) -> Iterator[str]:
+    """Yield a warning if clients can reach the node in a family that the run leaves out."""
+    for family in sorted(set(FAMILIES).difference(families)):
+        addresses = [text for text in node.addresses() if family_of(text) == family
+                     and not ((address := ip_address(text)).is_loopback or address.is_link_local)]
+        if addresses and any(len(entry.rules) == len(FAMILIES) for entry in entries):
+            yield f"families: the ports stay open at {addresses[0]}, because this run does not manage {family}"
 
 
 def _detect(options: IngressOptions, context: RunContext, earlier: EarlierRuns,
@@ -71,8 +86,8 @@ def _detect(options: IngressOptions, context: RunContext, earlier: EarlierRuns,
     found = detection.params.inside
     if found and not context.only_compares and not ClusterAddresses.of(objects or (), options.pod_networks, found).pods:
         return replace(detection, warnings=[*detection.warnings, (
-            "entries: no network of pods is known, so pods that start later are kept out until the next run. Set "
-            "pod_networks to the network of all pods")])
+            f"entries: no network of pods is known, so pods get in only on the links {', '.join(POD_LINKS)}, or with "
+            "the address of a node. Set pod_networks to the network of all pods")])
     return detection
 
 

@@ -173,13 +173,13 @@ class _Search:
         if _NODE in self.found.kinds and is_followed_node(StateDir(self._options.state_dir)):
             return []
         own = ClusterAddresses.of(self._objects, self._given, self.found._replace(hosts={}))
-        for entry in entries:
+        # A filter needs a run for each new node anyway.
+        for entry in (entry for entry in entries if not entry.is_filter):
             for family in entry.families:
                 networks = own.in_family(family).pods
                 reaches_pods = not entry.destinations or any(covers(entry.destinations, text) for text in networks)
                 if networks and reaches_pods and not self._by_family[family].of_whole_cluster(networks):
-                    effect = ("The pods of any other node, such as a new one, are kept out" if entry.is_filter else
-                              "Connections to the pods of any other node, such as a new one, get this source")
-                    return [f"{entry.place}: only the {family} networks of single nodes are known. {effect} until the "
-                            "next run. Set pod_networks to the network of all pods"]
+                    return [f"{entry.place}: only the {family} networks of single nodes are known. Connections to the "
+                            "pods of any other node, such as a new one, get this source until the next run. Set "
+                            "pod_networks to the network of all pods"]
         return []

@@ -17,8 +17,6 @@ from ..netfilter.kernel.iptables import base_name
 from ..netfilter.kernel.routes import MOST_ROUTES
 from ..netfilter.model import CurrentSet, Table
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
-from ..netfilter.nftables.own_table import without_filter
 from ..netfilter.saved.tools import legacy_advice
 from ..node_state.parts.addresses import INTERFACES
 from ..node_state.parts.network import NETWORK
@@ -36,7 +34,7 @@ _IPTABLES_TABLES = ("raw", "mangle", "nat", "filter")
 
 
 def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = (),
-                   with_proxy_table: bool = True, with_filter: bool = True) -> tuple[RuleSet, list[str]]:
+                   with_proxy_table: bool = True) -> tuple[RuleSet, list[str]]:
     """Return the rules, sets and routes of a node, and a note for each table that cannot be read.
 
     ``addresses``: those of a node whose state has none. Raises ``BackendError`` if no rules were saved, and
@@ -59,7 +57,7 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = (),
         if table is not None and (kind, name) == (NFT_FAMILIES[family], PROXY_TABLE):
             tables[PROXY_TABLE] = table.without_clients()
         elif table is not None:
-            tables[f"{kind} {name}"] = table if with_filter or name != OWN_TABLE else without_filter(table)
+            tables[f"{kind} {name}"] = table
     routing = Routing(network, family) if family in network.routes else None
     if family in network.notes:
         notes.append(network.notes[family])

@@ -91,7 +91,7 @@ def with_joined_pod_links(node: NodeState, planned: RuleSet) -> Network:
     inner = _routes_to_pods(network, family)
     if sum(only(network_ranges(route.network)) is not None for route in inner) < 2:
         return network
-    present = _without_services(read_all_rules(node, family, with_proxy_table=False, with_filter=False)[0], False)
+    present = _without_services(read_all_rules(node, family, with_proxy_table=False)[0].unfiltered(), False)
     return _with_joined_links(network, family, inner, {*_words_in(present), *_words_in(planned)})
 
 

@@ -25,6 +25,9 @@ EVERYBODY = "everybody"
 _PRIORITY = -130
 #: Untracked and invalid packets count as new. The node's connections to itself arrive on its loopback interface.
 _ALWAYS = ("ct state established,related return", 'iifname "lo" return')
+#: Without a known network, as before a node has joined, the pods of the usual CNIs are known by their links.
+POD_LINKS = ("cali*", "cni0", "kube-bridge")
+_FROM_POD_LINKS = tuple(f'iifname "{name}" return' for name in POD_LINKS)
 #: A process that listens on all addresses also gets broadcasts and multicasts, and answers them.
 _TO_NODE = "fib daddr type { local, broadcast, anycast, multicast }"
 _parse = re.compile(r"(?:ip6? daddr (\S+) )?(tcp|udp|sctp) dport (\{[^}]*\}|\S+) (?:fib daddr type \{[^}]*\} )?"
@@ -56,6 +59,8 @@ def render_part(family: str, rules: Sequence[IngressRule], pod_networks: Collect
     ip, texts, sets = NFT_FAMILIES[family], [*_ALWAYS], {}
     if pod_networks:
         texts.append(f"{ip} saddr {address_set(pod_networks)} return")
+    else:
+        texts += _FROM_POD_LINKS
     if nodes:
         texts.append(f"{ip} saddr @{INGRESS_NODES} return")
         sets[INGRESS_NODES] = set_of_addresses(family, nodes)
@@ -76,6 +81,11 @@ def _texts(ip: str, rule: IngressRule, set_name: str) -> Iterator[str]:
         if set_name:
             yield f'{match} {ip} saddr @{set_name} return comment "{rule.name}"'
         yield f'{match} {"return" if EVERYBODY in rule.allow else "drop"} comment "{rule.name}"'
+
+
+def knows_pods_by_links(table: NftTable | None) -> bool:
+    """Return whether all clients on ``POD_LINKS`` get in."""
+    return _FROM_POD_LINKS[0] in rules_of(table, INGRESS)
 
 
 def entry_name_in(text: str) -> str:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Union
 from ...netfilter.ipvs import Servers
 from ...netfilter.model import Table
 from ...netfilter.nftables.model import NftTable
-from ...netfilter.nftables.own_table import INGRESS_MODULE, with_part
+from ...netfilter.nftables.own_table import INGRESS_MODULE, is_own_table, with_part, without_filter
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..model.host import Addresses, FindSet, Host
 from ..model.packets import Step
@@ -97,6 +97,11 @@ class RuleSet(Host):
         table = self.tables.get(OWN_TABLE)
         whole = with_part(table if isinstance(table, NftTable) else None, INGRESS_MODULE, self.filter)
         return self.with_tables({**self.tables, OWN_TABLE: whole or self.filter}).with_filter(None)
+
+    def unfiltered(self) -> RuleSet:
+        """Return the rules without the part of ``ingress_filter``, for those that were read with it."""
+        return self.with_tables({name: without_filter(table) if is_own_table(name) and isinstance(table, NftTable)
+                                 else table for name, table in self.tables.items()})
 
     @property
     def iptables(self) -> dict[str, Table]:

@@ -5,16 +5,19 @@
 
 from __future__ import annotations
 
+import json
 import socket
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
 from support.harness.waiting import wait_until
+from support.networks.addressed_node import cluster_node
 from support.networks.filtered_node import (
     NEIGHBOUR,
     NEIGHBOUR6,
     NODE,
+    NODE6,
     NODE_PORT,
     OFFICE,
     OFFICE6,
@@ -56,6 +59,26 @@ def test_the_first_entry_decides_and_the_cluster_gets_in(site):
     site.write([])
     assert site.tables() == []
     site.assert_clients(SERVER_PORT, [NEIGHBOUR6], [])
+
+
+@pytest.mark.slow
+def test_pods_get_in_without_a_known_network(site):
+    site.pod.connect(NODE, SERVER_PORT).close()
+    result = site.run([FOR_OFFICE], pod_networks=None, families=["ipv4"], refuse=["losses"])
+    assert "no network of pods is known" in str(result["warnings"])
+    assert f"the ports stay open at {NODE6}" in str(result["warnings"])
+    site.pod.connect(NODE, SERVER_PORT).close()
+    site.assert_clients(SERVER_PORT, [OFFICE], [NEIGHBOUR])
+    assert not site.run([FOR_OFFICE], pod_networks=None, families=["ipv4"])["changed"]
+
+
+@pytest.mark.slow
+def test_nodes_get_in_with_the_addresses_of_their_status_and_of_their_cni(site, tmp_path):
+    other = cluster_node(2, OFFICE)
+    other["metadata"]["annotations"] = {"projectcalico.org/IPv6Address": f"{OFFICE6}/64"}
+    (tmp_path / "cluster.json").write_text("\n".join(map(json.dumps, [cluster_node(1, NODE), other])))
+    site.write([{**FOR_OFFICE, "allow": []}], cluster=str(tmp_path / "cluster.json"), node_name="node1")
+    site.assert_clients(SERVER_PORT, [OFFICE, OFFICE6], [NEIGHBOUR, NEIGHBOUR6])
 
 
 @pytest.mark.slow
