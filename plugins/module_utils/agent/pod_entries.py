@@ -24,7 +24,7 @@ from ..state_dir import FOLLOW, StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
 from .commit_confirm.guard import configurations_in_force
-from .last_applied import Configuration, refer_to_copy, store_cluster_file
+from .last_applied import Configuration, has_configuration, refer_to_copy, store_cluster_file
 from .lock import locked
 from .own_entries import has_filter, has_pod_names
 
@@ -109,7 +109,8 @@ def pod_configurations(state_dir: StateDir) -> list[Configuration]:
 
 def filter_configuration(state_dir: StateDir) -> Configuration | None:
     """Return that of ``ingress_filter``, if it is in force and has entries. Raises ``StateError``."""
-    configuration = next((stored for stored in configurations_in_force(state_dir) if stored.module == INGRESS_MODULE),
+    in_force = configurations_in_force(state_dir) if has_configuration(state_dir, INGRESS_MODULE) else ()
+    configuration = next((stored for stored in in_force if stored.module == INGRESS_MODULE),
                          None) or read_unstored(state_dir, INGRESS_MODULE)
     return configuration if is_watched(configuration) else None
 

@@ -19,8 +19,8 @@ from ..messages import short_repr
 from ..netfilter.rules.addresses import family_of, parse_address, parse_network
 from ..reconcile.context import RunContext
 from ..reconcile.states import KEPT_INSIDE
-from .kept_fields import NODE_ANNOTATIONS
 from .lenient import list_or_empty, mappings_among, value_at
+from .node_annotations import NODE_ANNOTATIONS
 
 
 class ClusterAddresses(NamedTuple):

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..felix.options import PARAMETERS
+from .node_annotations import NODE_ANNOTATIONS
 
 #: The annotation for floating IPs of a Pod. Modules ignore Pods without it.
 FLOATING_IPS_ANNOTATION = "cni.projectcalico.org/floatingIPs"
@@ -22,13 +23,6 @@ MARKER_KIND = "EmptyKind"
 
 #: The fields of an IPPool that rules depend on. The others are for the diagnosis.
 POOL_RULE_FIELDS = ("cidr", "natOutgoing", "allowedUses")
-#: What Calico and flannel publish about a node's part of the pod network.
-CALICO_PREFIX, FLANNEL_PREFIX = "projectcalico.org/", "flannel.alpha.coreos.com/"
-NODE_ANNOTATIONS = (
-    *(CALICO_PREFIX + name for name in (
-        "IPv4Address", "IPv6Address", "IPv4IPIPTunnelAddr", "IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr")),
-    *(FLANNEL_PREFIX + name for name in (
-        "backend-type", "backend-data", "backend-v6-data", "public-ip", "public-ipv6")))
 
 _TYPE = {"apiVersion": True, "kind": True}
 _FELIX_FIELDS = [parameter.field for parameter in PARAMETERS.values() if parameter.field]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
+from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, ingress_filter
 from support.fakes.cluster_api import cluster_api
 from support.fakes.programs import running
 from support.harness.follower import follower, write_options
@@ -70,6 +70,19 @@ def test_the_follower_restores_a_table_and_an_announcement(site):
                 site.node.exec("sh", "-c", damage)
             program.wait(lambda: "chain egress" in site.tables() and len(site.announcements()) == 3)
             assert site.works()
+
+
+@pytest.mark.slow
+def test_the_filter_lets_a_new_node_in_also_after_a_flush(site):
+    site.run(ingress_filter, entries=[{"ports": [6443], "allow": []}])
+    with followed(site, sync_period=600) as (api, program):
+        api.put(cluster_node(2, NEW_NODE))
+        program.wait(lambda: NEW_NODE in site.tables())
+        tables = site.tables()
+        site.node.exec("nft", "flush ruleset")
+        program.wait(lambda: site.tables() == tables)
+        api.delete("Node", "", "node2")
+        program.wait(lambda: NEW_NODE not in site.tables())
 
 
 @pytest.mark.slow

@@ -20,7 +20,7 @@ from ...netfilter.kernel.repetition import renew_limit
 from ...netfilter.nftables.own_table import INGRESS, INGRESS_MODULE, TABLE
 from ..healing.markers import own_table_faults
 from ..last_applied import Configuration
-from ..lock import lock_time, locked
+from ..lock import LockedError, lock_time, locked
 from ..pod_entries import filter_configuration
 from .loop import Loop
 from .resources import Objects
@@ -40,9 +40,10 @@ class FilterWatch:
         self._lock_time, self._generation, self._next_look = -1, -1, -math.inf
         #: The handles of the rules when they were known to be right.
         self._handles: object = None
+        self._error = ""
 
     def start(self) -> None:
-        """Look once."""
+        """Bring the rules up to date."""
         self.step()
 
     def stop(self) -> None:
@@ -58,43 +59,45 @@ class FilterWatch:
             return
         try:
             error = self._look()
+        except LockedError:
+            error, self._lock_time = "", -1
         except (NetfilterError, OSError) as problem:
-            error = f"NOT watched: {problem}"
-        if error is not None:
+            # The other sources report a damaged state directory.
+            error, self._lock_time = f"NOT watched: {problem}" if self._configuration else "", -1
+        if error != self._error:
+            self._error = error
             self._loop.report(INGRESS_MODULE, error)
-        if error:
-            self._lock_time = -1
         self._next_look = time.monotonic() + (_RETRY_SECONDS if error else _PERIOD)
 
-    def _look(self) -> str | None:
-        """Return the error of the update; None if none was needed."""
+    def _look(self) -> str:
+        """Return the error of the update, if one was needed and has failed."""
         state_dir = self._loop.state_dir
         if state_dir.is_empty():
-            self._configuration = self._handles = None
-            return None
+            self._configuration = None
+            return ""
         if self._lock_time == lock_time(state_dir) and not self._is_damaged():
-            return None
+            return ""
         # Only the end of a run shows its configuration.
         with locked(state_dir, None, while_waiting=self._while_waiting):
-            self._lock_time, self._configuration = lock_time(state_dir), filter_configuration(state_dir)
+            self._lock_time, configuration = lock_time(state_dir), filter_configuration(state_dir)
+            if configuration != self._configuration:
+                # This causes an update, so that the first flush finds the code and the cluster file loaded.
+                self._configuration, self._handles = configuration, None
             self._generation = -1
             if self._configuration is None or not self._is_damaged():
-                return None
+                return ""
             renew_limit()
             error = self._loop.update(self._configuration, self._objects_of(self._configuration), compare=True)[1]
-            if not error:
-                self._handles = self._read_handles()
+            self._handles = None if error else self._read_handles()
             return error
 
     def _is_damaged(self) -> bool:
         """Return whether the rules may not be those of the configuration."""
-        if self._configuration is None:
-            self._handles = None
-        elif (generation := nft_generation()) != self._generation:
-            handles = self._read_handles()
-            if self._handles not in (None, handles) or own_table_faults(self._configuration):
-                return True
-            self._generation, self._handles = generation, handles
+        if self._configuration is None or (generation := nft_generation()) == self._generation:
+            return False
+        if self._handles != self._read_handles() or own_table_faults(self._configuration):
+            return True
+        self._generation = generation
         return False
 
     def _read_handles(self) -> object:

@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import Any
 
 from ...cluster.conversions import as_flag
-from ...cluster.kept_fields import CALICO_PREFIX
+from ...cluster.node_annotations import CALICO_PREFIX
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
 from ...netfilter.model import IPV4, IPV6
 from ...trace.model.packets import Branch

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from contextlib import suppress
 
-from ...cluster.kept_fields import FLANNEL_PREFIX
+from ...cluster.node_annotations import FLANNEL_PREFIX
 from ...netfilter.model import IPV6
 from ..pod_network.node_routes import NodeRoutes
 from .cni import IPIP, VXLAN, WIREGUARD, BgpSetup, Cni, CniSign, ExpectedRoute, Published, canonical_address

@@ -27,8 +27,8 @@ from contextlib import suppress
 from ipaddress import collapse_addresses, ip_network
 from typing import Any, NamedTuple
 
-from ...cluster.kept_fields import CALICO_PREFIX
 from ...cluster.lenient import list_or_empty, mapping_in, mappings_among, value_at
+from ...cluster.node_annotations import CALICO_PREFIX
 from ...cluster.reduce import has_calico
 from ...netfilter.model import FAMILIES
 from ...netfilter.rules.addresses import Address, Network, parse_address, parse_network
