@@ -11,8 +11,9 @@ from contextlib import suppress
 from typing import Any, cast
 
 from ..ingress.edits import IngressEdit
-from ..ingress.entries import IngressEntry, read_entries
+from ..ingress.entries import read_entries, rules_in_family
 from ..netfilter.errors import NetfilterError
+from ..netfilter.model import FAMILIES
 from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.state import NodeState
@@ -26,7 +27,7 @@ from ..trace.compare.admission import port_key
 from ..trace.compare.effects import LOSSES, Effect
 from ..trace.model.ranges import contains
 from ..trace.model.values import address_number, protocol_number
-from .last_rules import last_entries
+from .last_rules import last_params
 
 
 def refuse_harm(plan: RunPlan, context: RunContext, is_own_task: bool) -> None:
@@ -55,10 +56,12 @@ def reviewed_fields(plan: RunPlan, context: RunContext) -> dict[str, Any]:
 
 
 def _edit(plan: RunPlan, context: RunContext) -> IngressEdit:
-    last: list[IngressEntry] | None = None
+    last = {}
     with suppress(NetfilterError, ValueError):
-        listed = last_entries(INGRESS_MODULE, context.options.state_dir) if context.node.is_live else None
-        last = None if listed is None else read_entries(listed, [])
+        params = last_params(INGRESS_MODULE, context.options.state_dir) if context.node.is_live else {}
+        if params.get("entries") is not None:
+            entries = read_entries(params["entries"], [])
+            last = {family: rules_in_family(entries, family) for family in params.get("families") or FAMILIES}
     return IngressEdit(context.node, cast(OwnTablePlan, plan).tables, last)
 
 
@@ -69,7 +72,8 @@ def _of_session(edit: IngressEdit, node: NodeState, connection: Mapping[str, Any
         return _of_tracked_clients(edit, port_key(tcp, int(connection["port"]))) if connection else ""
     client, address = (parse_address(text).text for text in (session.client, session.used[0]))
     for own in (own for own in edit.families if own.host.family == family_of(client)):
-        if entry := own.newly_kept_out(address_number(client), address_number(address), port_key(tcp, session.used[1])):
+        if entry := own.newly_kept_out(own.before, address_number(client), address_number(address),
+                                       port_key(tcp, session.used[1])):
             return f"the ingress entry {entry} would lock out Ansible, which connects from {client}"
     return ""
 
@@ -78,8 +82,8 @@ def _of_tracked_clients(edit: IngressEdit, key: int) -> str:
     """Without a session to read, Ansible is one of the clients of its port. Some of them are only a loss."""
     if not any(contains(gate.ports, key) for own in edit.families for gate in own.after.gates):
         return ""
-    entries = {own.host.address_text(client): own.newly_kept_out(client, address, key) for own in edit.families
-               for client, address, its_key in own.tracked_clients()
+    entries = {own.host.address_text(client): own.newly_kept_out(own.before, client, address, key)
+               for own in edit.families for client, address, its_key in own.tracked_clients()
                if its_key == key and contains(own.host.local, address) and not contains(own.after.inside, client)}
     if not entries or not all(entries.values()):
         return ""

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache, partial
@@ -49,9 +49,9 @@ def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOp
             node.facts[ADDED_ADDRESSES] = lru_cache(partial(_added_addresses, definition.name, task, node))
 
 
-def last_entries(module: str, state_dir: str) -> Sequence[Mapping[str, Any]] | None:
-    """Return the option ``entries`` of the last run; None if it is unknown. Raises ``NetfilterError``."""
-    return (recorded_params(module) or last_configuration(StateDir(state_dir), module).params or {}).get("entries")
+def last_params(module: str, state_dir: str) -> Mapping[str, Any]:
+    """Return the options of the last run; none if they are unknown. Raises ``NetfilterError``."""
+    return recorded_params(module) or last_configuration(StateDir(state_dir), module).params or {}
 
 
 def _last_egress_entries(task: ModuleOptions, node: NodeState) -> Mapping[str, str]:
@@ -59,7 +59,7 @@ def _last_egress_entries(task: ModuleOptions, node: NodeState) -> Mapping[str, s
     from ..egress.entries import addresses_by_name, read_entries
 
     with suppress(NetfilterError, ValueError):
-        entries = read_entries(last_entries(EGRESS_MODULE, task.state_dir) or (), [])
+        entries = read_entries(last_params(EGRESS_MODULE, task.state_dir).get("entries") or (), [])
         return addresses_by_name(entries, task.families or node.families())
     return {}
 

@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """What a run of ``ingress_filter`` does to clients, and which of that is a harm.
 
-More clients are a harm if the list differs from that of the last run. So a run that repairs a rule opens nothing, and
-a flush hides no edit. Fewer clients are a harm only if the kernel tracks a connection of one of them.
+Harms come from a comparison with the list of the last run. So a run that repairs the rules has none, and a flush hides
+no edit. More clients are always a harm. Fewer are one only if the kernel tracks a connection of one of them.
 """
 
 from __future__ import annotations
@@ -34,7 +34,6 @@ from ..trace.model.describe import describe_ports, describe_protocol, networks
 from ..trace.model.host import Addresses, Host
 from ..trace.model.ranges import ANY, Ranges, contains, single, subtract, union
 from ..trace.model.values import address_number, network_ranges
-from .entries import IngressEntry, rules_in_family
 
 #: The time limit for reading the tracked connections.
 _FLOW_SECONDS = 30
@@ -56,13 +55,15 @@ class EntryEdit(NamedTuple):
 class FamilyEdit:
     """The entries of one family before and after a run. Raises ``NetfilterError``."""
 
-    def __init__(self, node: NodeState, family: str, plan: TablePlan, last: Sequence[IngressEntry] | None) -> None:
+    def __init__(self, node: NodeState, family: str, plan: TablePlan, last: Sequence[IngressRule] | None) -> None:
         """``last``: the entries of the last run; None if only the rules show them."""
         self.host, self._node = Host(family, Addresses.of_node(node, family, ()), lambda _name: None, None), node
         self.old_part, self.new_part = (part_of(table, INGRESS_MODULE) for table in (plan.before, plan.after))
         self.present, self.new = _readable(rules_in(self.old_part)), rules_in(self.new_part)
-        self.last = self.present if last is None else rules_in_family(last, family)
+        self.last = self.present if last is None else last
         self.before, self.after = self._admission(self.present, self.old_part), self._admission(self.new, self.new_part)
+        #: What the node would do without drift.
+        self.intended = self._admission(self.last, self.old_part or self.new_part)
 
     def _admission(self, rules: Sequence[IngressRule], part: NftTable | None) -> Admission:
         inside = [text for texts in inner_addresses(part, INGRESS_MODULE) for text in texts]
@@ -74,7 +75,7 @@ class FamilyEdit:
     @cached_property
     def edited(self) -> list[Meeting]:
         """The destinations of the last list and of this one."""
-        return meetings(Admission(self.last, self.host.local), self.after)
+        return meetings(self.intended, self.after)
 
     def differences(self, pairs: Iterable[Meeting], gains: bool) -> Iterator[tuple[Meeting, Ranges]]:
         """Yield the clients that get in only after the run, or without ``gains`` only before it."""
@@ -88,10 +89,10 @@ class FamilyEdit:
         """Return addresses as networks."""
         return list(networks(self.host, addresses))
 
-    def newly_kept_out(self, client: int, address: int, key: int) -> str:
+    def newly_kept_out(self, before: Admission, client: int, address: int, key: int) -> str:
         """Return the entry that begins to drop a connection; an empty text if none does."""
         entry = self.after.keeps_out(client, address, key)
-        return "" if not entry or self.before.keeps_out(client, address, key) else entry
+        return "" if not entry or before.keeps_out(client, address, key) else entry
 
     def tracked_clients(self) -> Iterator[tuple[int, int, int]]:
         """Yield client, address and ``port_key`` of the connections that have worked. Raises ``NetfilterError``."""
@@ -102,9 +103,9 @@ class FamilyEdit:
 
     @property
     def may_close(self) -> bool:
-        """Whether the run keeps any client out that gets in now."""
-        loses_inside = self.present and self.new and subtract(self.before.inside, self.after.inside)
-        return bool(loses_inside) or any(self.differences(meetings(self.before, self.after), gains=False))
+        """Whether the run keeps any client out that the last one has let in."""
+        loses_inside = self.last and self.new and subtract(self.intended.inside, self.after.inside)
+        return bool(loses_inside) or any(self.differences(self.edited, gains=False))
 
 
 def _readable(rules: Iterable[IngressRule]) -> list[IngressRule]:
@@ -120,8 +121,10 @@ def _readable(rules: Iterable[IngressRule]) -> list[IngressRule]:
 class IngressEdit:
     """The same for all families of a run."""
 
-    def __init__(self, node: NodeState, plans: Mapping[str, TablePlan], last: Sequence[IngressEntry] | None) -> None:
-        self.families = [FamilyEdit(node, family, plan, last) for family, plan in plans.items()]
+    def __init__(self, node: NodeState, plans: Mapping[str, TablePlan],
+                 last: Mapping[str, Sequence[IngressRule]]) -> None:
+        """``last``: the entries of the last run, in the families in which they are known."""
+        self.families = [FamilyEdit(node, family, plan, last.get(family)) for family, plan in plans.items()]
         self._last, self._new, self._present = (
             _by_name(rules for own in self.families for rules in getattr(own, side))
             for side in ("last", "new", "present"))
@@ -148,7 +151,7 @@ class IngressEdit:
         for own in (own for own in self.families if own.may_close):
             try:
                 for client, address, key in sorted(own.tracked_clients()):
-                    if entry := own.newly_kept_out(client, address, key):
+                    if entry := own.newly_kept_out(own.intended, client, address, key):
                         clients[entry] += own.names(single(client))
             except NetfilterError as error:
                 return [NodeHarm(KEPT_OUT, name, "it may keep out clients that use its ports: " + one_line(error),

@@ -151,7 +151,7 @@ def plan_ingress(node: NodeState, texts: Mapping[str, str | None]) -> OwnPartSte
     """Return the step for ``ingress_filter``. If it opens a port, the Services and floating IPs of the run go first."""
     dataplane = OwnTableDataplane(INGRESS_MODULE, parts_in(texts, INGRESS_MODULE).get, corrects_sources=False)
     plan = dataplane.plan(_context(node))
-    return OwnPartStep(dataplane, plan, [], is_early=not (plan and IngressEdit(node, plan.tables, None).openings()))
+    return OwnPartStep(dataplane, plan, [], is_early=not (plan and IngressEdit(node, plan.tables, {}).openings()))
 
 
 def _context(node: NodeState, diff_limit: int = 1) -> RunContext:

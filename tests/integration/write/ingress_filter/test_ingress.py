@@ -147,6 +147,9 @@ def test_to_close_a_port_is_a_loss_only_for_a_tracked_client(site):
     site.write([FOR_OFFICE], **OWN_TASK)
     # A wider range of ports removes no entry, and the old connection of the neighbour is no new loss.
     assert harms([{**FOR_OFFICE, "ports": [*FOR_OFFICE["ports"], 22]}]) == []
+    # Neither is that of a client which has got in during a flush.
+    site.node.exec("nft", "delete table ip nodenet")
+    assert harms([FOR_OFFICE]) == []
 
 
 @pytest.mark.slow
