@@ -41,6 +41,7 @@ nav:
       - Modules in your tasks: guide/modules.md
       - Review, write, undo: runbook.md
       - Recipes: guide/recipes.md
+      - Addresses of pods: addresses.md
       - Who may connect: ingress.md
       - Molecule: molecule.md
       - CI and AWX: ci.md

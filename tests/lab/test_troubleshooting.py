@@ -11,6 +11,8 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
+from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
 import pytest
@@ -61,6 +63,22 @@ def on_node2(script):
     """Return the variables for a probe that runs a script on node2, after its write."""
     return {"nodenet_probes": [{"name": "test", "retries": 0,
                                 "command": ["sh", "-c", f'[ "$(hostname)" != node2 ] || {{ {script}; }}']}]}
+
+
+def test_a_floating_ip_does_not_answer(site):
+    ask, capture, listing = (quoted("A floating IP does not answer", start) for start in ("arping", "tcpdump", "ip "))
+    site.set(calico_nat_floating_ip_mappings=[{"external": "192.0.2.25", "endpoint": "mail/smtp-0", "announce": True}])
+    site.cleanup.callback(site.type, "ansible-playbook -i inventory.yml metal.nodenet.remove")
+    site.set_up()
+    assert site.network["client"].status(*ask.split()) != 0
+    site.start_smtp(1, is_shown=True)
+    wait_until(lambda: "192.0.2.25" in site.on_console("node1", listing), "node1 announces the address")
+    mac = site.on_console("node1", "cat /sys/class/net/eth0/address").strip()
+    assert mac in site.network["client"].exec(*ask.split()).lower()
+    with ThreadPoolExecutor() as pool:
+        captured = pool.submit(site.network["node1"].exec, "timeout", "60", *shlex.split(capture))
+        wait_until(lambda: site.probe("client", "192.0.2.25", 25) or captured.done(), "tcpdump has its packets")
+    assert all(text in captured.result() for text in ("> 192.0.2.25.25", "> 10.244.1.30.25", "Flags [R"))
 
 
 def start_and_cancel(site, **variables):

@@ -64,7 +64,7 @@ install_debian_packages() {
             mke2fs:e2fsprogs setfiles:policycoreutils openssl:openssl" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
             modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3
-            /lib/systemd/systemd:systemd" ;;
+            arping:iputils-arping tcpdump:tcpdump /lib/systemd/systemd:systemd" ;;
     esac
     missing=
     for pair in $commands; do
