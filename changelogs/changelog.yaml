@@ -1,316 +1,342 @@
 ---
 ancestor: null
 releases:
-  0.15.0:
+  0.1.0:
     changes:
       breaking_changes:
-        - 'All (can change rules) - A NAT address that the CNI''s own masquerading
-          has overruled starts to work, so servers outside see it. To keep the old
-          source, remove the NAT address, or set ``insert_mode: append``. (since 0.13)'
-        - All (can change rules) - A node without Felix follows ``nftablesMode`` of
-          the FelixConfiguration. To stay on iptables, set ``dataplane=iptables``.
-          (since 0.2)
         - All (can change rules) - An option that you no longer pass loses its value,
           so put each one into the inventory. Variables such as ``kube_nat_cluster``
           win over those of the role ``node``. Floating IPs of Pods follow Felix's
-          setting, unless you set ``calico_nat_floating_ip_enabled``. (since 0.1)
-        - 'All (can change rules) - Calico''s jump stays below a chain that gives
-          some pods a source address of their own, and the run warns. To put it above,
-          also after a flush, set ``insert_mode: overrule``. (since 0.14)'
-        - All (can change rules) - Healing and runs remove a member with ``nomatch``
-          that you have added to one of the collection's sets. Put such an exception
-          into the inventory. (since 0.10)
-        - 'All (can change rules) - If neither the node nor kube-proxy''s ConfigMap
-          shows ``detect_local``, it follows from the pools or podCIDRs. Other clients
-          of cluster IPs are then masqueraded, and audits report a difference until
-          the next write. For the old rules, set ``kube_nat_detect_local: {cidrs:
-          []}``. (since 0.14)'
-        - All (can change rules) - If the export has Nodes, a host is the Node that
-          has its name, or else its address. Any other host is skipped. To choose
-          the Node, or for one that has not joined yet, write out its name in ``node_name``;
-          ``{{ inventory_hostname }}`` is not enough. Clean a host that has got rules
-          by mistake with ``metal.nodenet.remove``. (since 0.14)
-        - 'All (can change rules) - If the export lacks that ConfigMap, a new node
-          takes kube-proxy''s options from other nodes, also beyond ``--limit``, and
-          fails if they disagree. To get a default, set it, as in ``kube_nat_nodeport_addresses:
-          []``. (since 0.14)'
-        - All (can change rules) - In hand-written objects, a port of an EndpointSlice
-          without a name counts, and a Service with two ``clusterIPs`` gets rules
-          in both families. Remove what you do not want. (since 0.13)
-        - All (can change rules) - In the roles, ``nodenet_cluster_file``, ``nodenet_cluster_objects``,
-          ``nodenet_cluster_api`` and the source of the inventory plugin win over
-          ``node_cluster``. To keep your file, remove these, or pass ``node_cluster``
-          with ``-e``. (since 0.14)
+          setting, unless you set ``calico_nat_floating_ip_enabled``.
+        - Follow - Delete any ``follow.kubeconfig``, in which all users can read the
+          administrator's key. In queries of metrics, allow for the label ``ip_family``.
+        - 'Input - Remove old exports from a cluster directory, because ``.txt`` and
+          UTF-16 files count. If ``KUBECONFIG`` lists several files, the first current
+          context wins: check which cluster you read.'
+  0.2.0:
+    changes:
+      breaking_changes:
+        - All (can change rules) - A node without Felix follows ``nftablesMode`` of
+          the FelixConfiguration. To stay on iptables, set ``dataplane=iptables``.
+        - Roles - If a node has lost an IPv6 route from router advertisements, set
+          ``accept_ra=2`` on that interface, wait for the route, and run ``prepare``.
+  0.3.0:
+    changes:
+      breaking_changes:
+        - Input - If you rely on ``ALL_PROXY``, or on ``NO_PROXY`` against a kubeconfig's
+          ``proxy-url``, set the option ``proxy`` or ``no_proxy``. For a slow login,
+          raise ``timeout``.
+  0.4.0:
+    changes:
+      breaking_changes:
+        - All (can change rules) - With ``exclusions=pools_and_hosts`` on Calico 3.31
+          and 3.32, packets to a Node without Calico's address annotations are masqueraded.
+          To prevent that, list its addresses in ``hosts``.
+        - Change windows - Keep ``group_vars`` and ``host_vars`` beside the inventory.
+          If a probe takes longer than ``nodenet_node_timeout``, raise that. If a
+          slice of a job can have no host, set ``nodenet_slice=true``.
+  0.5.0:
+    changes:
+      breaking_changes:
+        - 'All (can change rules) - Options of kube-proxy that you do not set follow
+          its ConfigMap, and a change of ``mode`` keeps the old options. Set each
+          value that must stay, such as ``nodeport_addresses: []``.'
+        - All (can change rules) - ``[]`` means no addresses in ``kube_nat_allowed_external_ips``,
+          ``kube_nat_node_addresses`` and ``calico_nat_host_ips_addresses``. For the
+          old result, remove the variable.
+        - Input - Apply the ClusterRole in ``docs/security.md`` again, because the
+          collection lists and watches more kinds.
+        - 'Input - Credentials go only over TLS, unless you set ``api_key`` and an
+          ``http://`` URL in ``host``. With ``ca_cert``, the server is verified unless
+          you set ``validate_certs: false``. In a kubeconfig, write booleans without
+          quotes, and remove empty keys. It must be writable to renew OIDC tokens.'
+        - 'Modules - A new floating IP deletes untranslated UDP flows to it. To keep
+          them, set ``conntrack_cleanup: false``.'
+        - 'Modules - In a cluster with only IPv4, the Calico modules write IPv6 chains
+          only with ``families: [ipv4, ipv6]``. Remove old ones with ``state: absent``
+          and ``families: [ipv6]``.'
+  0.6.0:
+    changes:
+      breaking_changes:
+        - All (can change rules) - Remove host bits from blocked ranges, also in your
+          BGPConfiguration. Like Felix, the module ignores such an object, and removes
+          all blocks.
+        - Change windows - The rollback of a run that an older version has made can
+          miss later changes, entries set with ``exclusive=false``, and Calico's nftables
+          tables. Audit the nodes afterwards.
+        - 'Modules - Write once before kube-proxy or Felix starts again, because their
+          tools can crash on the old sets. Where a stopped Felix has left its chains,
+          that needs ``takeover: true``. With nft 1.1.2 or later, it needs ``CAP_SYS_ADMIN``,
+          and ``user.max_net_namespaces`` above 0.'
+        - 'Roles (review) - In ``nodenet_refuse``, replace ``dropped`` and ``rejected``
+          with ``losses``, or you miss losses such as a deleted Service. A preview
+          then also refuses effects that it cannot compute: complete its input, and
+          give it the output of ``kustomize build``, not patches.'
+  0.7.0:
+    changes:
+      breaking_changes:
+        - Follow - If you have replaced a token by deleting its Secret, replace it
+          again, because the cluster may have issued the same one.
+        - Modules - Null, an empty string or an undefined variable fails a run instead
+          of removing entries or lifting a restriction. Write ``[]``, or leave the
+          variable out. If only some hosts define a value, write ``{{ name | default(none)
+          }}``.
+  0.8.0:
+    changes:
+      breaking_changes:
+        - Follow - An export does not update a node whose follower is stopped. Start
+          the follower, or read the cluster from the API.
+  0.9.0:
+    changes:
+      breaking_changes:
         - 'All (can change rules) - Inline data takes what it lacks from the export:
           version, dataplane, node name, configuration, and the endpoints of ``kube_nat_services``.
           A ``KubeProxyConfiguration`` or a kubeadm file in the input counts, too.
           To keep an old value, set its variable, such as ``kube_nat_endpoint_slices:
-          []`` or ``kube_nat_detect_local``. (since 0.9)'
-        - 'All (can change rules) - Options of kube-proxy that you do not set follow
-          its ConfigMap, and a change of ``mode`` keeps the old options. Set each
-          value that must stay, such as ``nodeport_addresses: []``. (since 0.5)'
-        - All (can change rules) - Remove host bits from blocked ranges, also in your
-          BGPConfiguration. Like Felix, the module ignores such an object, and removes
-          all blocks. (since 0.6)
-        - All (can change rules) - The roles ``kube_nat``, ``calico_nat``, ``prerequisites``
-          and ``persistence`` also read the variables ``node_*``, and ``prerequisites``
-          follows options such as ``kube_nat_mode``. To keep another value, set the
-          role's own variable, such as ``kube_nat_state`` or ``prerequisites_layout``.
-          (since 0.14)
-        - All (can change rules) - With ``exclusions=pools_and_hosts`` on Calico 3.31
-          and 3.32, packets to a Node without Calico's address annotations are masqueraded.
-          To prevent that, list its addresses in ``hosts``. (since 0.4)
-        - All (can change rules) - ``[]`` means no addresses in ``kube_nat_allowed_external_ips``,
-          ``kube_nat_node_addresses`` and ``calico_nat_host_ips_addresses``. For the
-          old result, remove the variable. (since 0.5)
-        - 'All (can change rules) - ``route_localnet`` is set only if node ports on
-          localhost are set or detected. If clients use node ports at ``127.0.0.1``,
-          as for a local registry, set ``kube_nat_localhost_nodeports=true`` first.
-          If another program needs the sysctl, set it in your own file in ``/etc/sysctl.d``:
-          ``prerequisites_route_localnet=always`` no longer keeps it on. (since 0.14)'
-        - All - Step 1. Before you upgrade, write the plans that you have reviewed,
-          and confirm or roll back each run whose guard is armed. A new version refuses
-          the plans of another one, and may be unable to write under its guard.
-        - All - Step 2. Upgrade all controllers. Review with ``--check --diff`` before
-          you write, and read the summary and the warnings. The review stops at each
-          value that is no longer valid, and names it.
-        - Change windows - A plain ``rollback`` undoes only the last command of its
-          ``nodenet_dir``, and nothing if that has changed nothing, or if another
-          controller or your own ``commit_guard`` task has made a later run. Then
-          set ``nodenet_rollback_run`` to the id that it prints, or to ``last_per_node``.
-          (since 0.14)
-        - Change windows - If a job keeps ``last-run.json``, ``failed-attempts.json``
-          or ``rolled-back.json`` for a later one, keep ``log.json``, which replaces
-          them. (since 0.14)
-        - Change windows - If a probe refers to the loop variable ``nodenet_probe``,
-          write the value into the probe. Replace ``--wait`` of the agent's command
-          ``roll-back`` with ``--deadline``. (since 0.14)
-        - Change windows - If an AWX workflow rolls a failed write back, end it with
-          a job that fails. Otherwise it stays green. (since 0.12)
-        - Change windows - If you have copied the example inventory, remove ``nodenet_serial``
-          and ``nodenet_commit_confirm_timeout``. Default batches have no more nodes
-          than forks; for larger ones, raise ``--forks``. (since 0.12)
-        - Change windows - In scripts, read the saved reports, because ``plan``, ``apply
-          --check`` and ``remove --check`` print other text. Read ``earlier`` from
-          ``result.json``, because the files in ``runs`` lack it. ``complete`` is
-          also false if your own task has failed; ``hosts`` has the outcome of the
-          roles alone. (since 0.14)
-        - Change windows - Keep ``group_vars`` and ``host_vars`` beside the inventory.
-          If a probe takes longer than ``nodenet_node_timeout``, raise that. If a
-          slice of a job can have no host, set ``nodenet_slice=true``. (since 0.4)
-        - Change windows - The rollback of a run that an older version has made can
-          miss later changes, entries set with ``exclusive=false``, and Calico's nftables
-          tables. Audit the nodes afterwards. (since 0.6)
-        - 'Change windows - Your own ``node_guard`` replaces the guard of ``apply``.
-          To keep that guard, set ``nodenet_commit_confirm: true``. (since 0.14)'
-        - Change windows - ``apply`` and ``remove`` change no node if they cannot
-          read one of their hosts. Leave that host out with ``--limit``. (since 0.14)
-        - Change windows - ``remove``, ``rollback`` and ``commit_guard`` leave the
-          rules of a running kube-proxy or Felix alone. To change them anyway, set
-          ``node_takeover``, or ``takeover`` in the task. (since 0.12)
-        - Diagnosis (explain) - Replace the variable ``service`` with ``destination``.
-          (since 0.14)
-        - 'Diagnosis (verify) - An audit also fails for floating IPs that are unreachable,
-          taken or dead, for missing host ports, and for wrong rules of kube-proxy
-          with ``node_kube_nat: false``. To accept a finding, add its code to ``nodenet_ignore``.
-          (since 0.13)'
-        - Diagnosis (verify) - An audit fails if an entry of ``node_expect`` is not
-          met, or if a foreign rule keeps pods from reaching themselves through a
-          Service. To accept that, add ``expectation-fails``, ``forbidden-open`` or
-          ``unmasqueraded`` to ``nodenet_ignore``. With ``nodenet_connect``, it opens
-          the expected connections, also the forbidden ones. (since 0.14)
-        - Diagnosis (verify) - An audit fails if it cannot compare rules that a node
-          uses. For the old behaviour, set ``nodenet_fail_on``, or ``fail_on`` of
-          ``plan_report``, to ``[broken, differs, failed]``. If ``nodenet_ignore``
-          has ``not-compared``, add ``unused-not-compared``. (since 0.14)
-        - Follow - An export does not update a node whose follower is stopped. Start
-          the follower, or read the cluster from the API. (since 0.8)
-        - Follow - Delete any ``follow.kubeconfig``, in which all users can read the
-          administrator's key. In queries of metrics, allow for the label ``ip_family``.
-          (since 0.1)
-        - Follow - If you have replaced a token by deleting its Secret, replace it
-          again, because the cluster may have issued the same one. (since 0.7)
-        - Follow - Run the playbook ``follow`` again before you use ``announce``,
-          because the follower needs the right to send ARP. (since 0.14)
+          []`` or ``kube_nat_detect_local``.'
         - Follow - Run the playbook ``follow`` while the API is reachable, before
           the next review. Its user must be allowed to list Secrets in ``kube-system``.
-          Run ``collect`` again to audit the follower from an archive. (since 0.9)
-        - Follow - The follower opens the ports 10256 and 10249 only on a node whose
-          Services it follows. To monitor it elsewhere, set ``follow_healthz_bind_address``
-          and ``follow_metrics_bind_address`` to other ports. (since 0.14)
+          Run ``collect`` again to audit the follower from an archive.
+        - 'Molecule - The scenario fails for wrong pools, NAT addresses, floating
+          IPs and ``nodeport_addresses``: correct them. For an intended ``node_state:
+          absent``, add ``"HOST: removal"`` to the setting ``skip``.'
+        - 'Roles (review) - An expectation must work along its whole path, and a forbidden
+          connection must fail at each address. For a Service with the traffic policy
+          ``Local``, set ``frontend: load_balancer``, and have a node with an endpoint
+          in ``via``.'
+        - Roles (review) - In scripts, read ``entries`` or ``groups`` of the plan's
+          JSON, not ``changes`` or the Markdown.
+        - Roles - If ``kube_nat_detect_local`` has two networks of one family, replace
+          them with one that covers both.
+  0.10.0:
+    changes:
+      breaking_changes:
+        - All (can change rules) - Healing and runs remove a member with ``nomatch``
+          that you have added to one of the collection's sets. Put such an exception
+          into the inventory.
+        - Molecule - Tasks, lookups and inventory scripts cannot use ``ssh``, nor
+          sockets on localhost. Tag such tasks with ``molecule-notest``, and give
+          the scenario their data in files. Give a task of more than 30 minutes a
+          ``timeout``. Add any ``collections_path`` to ``molecule.yml``.
+        - Roles (review) - Each review replaces the saved plan, so copy one that you
+          still need. Give the review and the write the same variables, best in the
+          inventory, or the pinned write stops.
+  0.11.0:
+    changes:
+      breaking_changes:
         - Follow - The follower sets kube-proxy's timeouts of connection tracking.
           To keep your own, set their keys in ``follow_conntrack_timeouts`` to 0.
-          (since 0.11)
-        - Follow - The role ``follow`` needs ``follow_token``. If you have used it
-          without one, run it with a token, or run the playbook ``follow``, on all
-          these nodes. Then replace the credentials of your kubeconfig, because root
-          on each node could read them. (since 0.14)
-        - General - The filters ``read_plan``, ``differing_hosts``, ``cluster_source``
-          and ``route_localnet`` are gone. Pin a run with ``nodenet_plan``, and take
-          ``differing_hosts`` from the result of ``plan_report``. The roles select
-          the source and set the sysctl themselves. (since 0.14)
-        - General - The modules ``change_step``, ``collect_archive``, ``explain_step``,
-          ``follow_configuration``, ``persist_rules``, ``prepare_node`` and ``run_code``,
-          and the filter ``api_access``, are private. Use the roles ``persistence``,
-          ``prerequisites`` and ``follow``, or the playbooks ``collect`` and ``explain``.
-          (since 0.14)
-        - Input - Apply the ClusterRole in ``docs/security.md`` again, because the
-          collection lists and watches more kinds. (since 0.5)
-        - 'Input - Credentials go only over TLS, unless you set ``api_key`` and an
-          ``http://`` URL in ``host``. With ``ca_cert``, the server is verified unless
-          you set ``validate_certs: false``. In a kubeconfig, write booleans without
-          quotes, and remove empty keys. It must be writable to renew OIDC tokens.
-          (since 0.5)'
-        - 'Input - Delete ``nodenet_max_service_loss_percent``, ``nodenet_overlaps``,
-          ``nodenet_service_cidrs`` and ``nodenet_node_networks``, the options of
-          ``cluster_snapshot`` with these names, and each use of its result ``lost_services``.
-          A run of a role judges each loss instead. If your own task gives a snapshot
-          to ``kube_nat_chains``, set ``refuse: [losses]`` there. (since 0.14)'
-        - Input - If you rely on ``ALL_PROXY``, or on ``NO_PROXY`` against a kubeconfig's
-          ``proxy-url``, set the option ``proxy`` or ``no_proxy``. For a slow login,
-          raise ``timeout``. (since 0.3)
-        - Input - Quotes or brackets around a single path are removed. For a file
-          that has them in its name, write ``./[name]``. (since 0.14)
-        - 'Input - Remove old exports from a cluster directory, because ``.txt`` and
-          UTF-16 files count. If ``KUBECONFIG`` lists several files, the first current
-          context wins: check which cluster you read. (since 0.1)'
-        - 'Modules - A new floating IP deletes untranslated UDP flows to it. To keep
-          them, set ``conntrack_cleanup: false``. (since 0.5)'
+        - 'Molecule - If losses are refused, a change fails if it has no review, or
+          no longer reaches a host. Accept that with ``Accept-Loss: no-review``, or
+          with the host''s name.'
+        - Roles - A run fails on a node with the armed guard of another run. If your
+          play arms that guard, name it in ``node_guard``.
+  0.12.0:
+    changes:
+      breaking_changes:
+        - Change windows - If an AWX workflow rolls a failed write back, end it with
+          a job that fails. Otherwise it stays green.
+        - Change windows - If you have copied the example inventory, remove ``nodenet_serial``
+          and ``nodenet_commit_confirm_timeout``. Default batches have no more nodes
+          than forks; for larger ones, raise ``--forks``.
+        - Change windows - ``remove``, ``rollback`` and ``commit_guard`` leave the
+          rules of a running kube-proxy or Felix alone. To change them anyway, set
+          ``node_takeover``, or ``takeover`` in the task.
+        - Molecule - Move your CI files away, run ``molecule_init`` again, and protect
+          the job that reaches the cluster as ``docs/ci.md`` says. The old jobs have
+          security faults.
+        - Roles - A batch that fails ends the play for all hosts, and no later play
+          of the command writes. Put ``flush_handlers`` before the role, and try again
+          with a new command. Keep ``serial`` if your play drains nodes.
+  0.13.0:
+    changes:
+      breaking_changes:
+        - 'All (can change rules) - A NAT address that the CNI''s own masquerading
+          has overruled starts to work, so servers outside see it. To keep the old
+          source, remove the NAT address, or set ``insert_mode: append``.'
+        - All (can change rules) - In hand-written objects, a port of an EndpointSlice
+          without a name counts, and a Service with two ``clusterIPs`` gets rules
+          in both families. Remove what you do not want.
+        - 'Diagnosis (verify) - An audit also fails for floating IPs that are unreachable,
+          taken or dead, for missing host ports, and for wrong rules of kube-proxy
+          with ``node_kube_nat: false``. To accept a finding, add its code to ``nodenet_ignore``.'
         - Modules - A task fails if its input has a misspelling that would remove
           a rule, lacks a kind of object, or has lost ``default/kubernetes`` or all
           of ``kube-system``. Correct the input, or pass ``allow_empty`` for one run.
           Remove ``kube_nat_allow_empty`` and ``nodenet_allow_empty`` from the inventory,
-          because they switch these checks off. (since 0.13)
+          because they switch these checks off.
+        - 'Roles - With ``node_kube_nat: false``, a node with kube-proxy forgets its
+          stored Services. To leave them out for one run, use ``--skip-tags kube_nat``.'
+  0.14.0:
+    changes:
+      breaking_changes:
+        - 'All (can change rules) - Calico''s jump stays below a chain that gives
+          some pods a source address of their own, and the run warns. To put it above,
+          also after a flush, set ``insert_mode: overrule``.'
+        - 'All (can change rules) - If neither the node nor kube-proxy''s ConfigMap
+          shows ``detect_local``, it follows from the pools or podCIDRs. Other clients
+          of cluster IPs are then masqueraded, and audits report a difference until
+          the next write. For the old rules, set ``kube_nat_detect_local: {cidrs:
+          []}``.'
+        - All (can change rules) - If the export has Nodes, a host is the Node that
+          has its name, or else its address. Any other host is skipped. To choose
+          the Node, or for one that has not joined yet, write out its name in ``node_name``;
+          ``{{ inventory_hostname }}`` is not enough. Clean a host that has got rules
+          by mistake with ``metal.nodenet.remove``.
+        - 'All (can change rules) - If the export lacks that ConfigMap, a new node
+          takes kube-proxy''s options from other nodes, also beyond ``--limit``, and
+          fails if they disagree. To get a default, set it, as in ``kube_nat_nodeport_addresses:
+          []``.'
+        - All (can change rules) - In the roles, ``nodenet_cluster_file``, ``nodenet_cluster_objects``,
+          ``nodenet_cluster_api`` and the source of the inventory plugin win over
+          ``node_cluster``. To keep your file, remove these, or pass ``node_cluster``
+          with ``-e``.
+        - All (can change rules) - The roles ``kube_nat``, ``calico_nat``, ``prerequisites``
+          and ``persistence`` also read the variables ``node_*``, and ``prerequisites``
+          follows options such as ``kube_nat_mode``. To keep another value, set the
+          role's own variable, such as ``kube_nat_state`` or ``prerequisites_layout``.
+        - 'All (can change rules) - ``route_localnet`` is set only if node ports on
+          localhost are set or detected. If clients use node ports at ``127.0.0.1``,
+          as for a local registry, set ``kube_nat_localhost_nodeports=true`` first.
+          If another program needs the sysctl, set it in your own file in ``/etc/sysctl.d``:
+          ``prerequisites_route_localnet=always`` no longer keeps it on.'
+        - Change windows - A plain ``rollback`` undoes only the last command of its
+          ``nodenet_dir``, and nothing if that has changed nothing, or if another
+          controller or your own ``commit_guard`` task has made a later run. Then
+          set ``nodenet_rollback_run`` to the id that it prints, or to ``last_per_node``.
+        - Change windows - If a job keeps ``last-run.json``, ``failed-attempts.json``
+          or ``rolled-back.json`` for a later one, keep ``log.json``, which replaces
+          them.
+        - Change windows - If a probe refers to the loop variable ``nodenet_probe``,
+          write the value into the probe. Replace ``--wait`` of the agent's command
+          ``roll-back`` with ``--deadline``.
+        - Change windows - In scripts, read the saved reports, because ``plan``, ``apply
+          --check`` and ``remove --check`` print other text. Read ``earlier`` from
+          ``result.json``, because the files in ``runs`` lack it. ``complete`` is
+          also false if your own task has failed; ``hosts`` has the outcome of the
+          roles alone.
+        - 'Change windows - Your own ``node_guard`` replaces the guard of ``apply``.
+          To keep that guard, set ``nodenet_commit_confirm: true``.'
+        - Change windows - ``apply`` and ``remove`` change no node if they cannot
+          read one of their hosts. Leave that host out with ``--limit``.
+        - Diagnosis (explain) - Replace the variable ``service`` with ``destination``.
+        - Diagnosis (verify) - An audit fails if an entry of ``node_expect`` is not
+          met, or if a foreign rule keeps pods from reaching themselves through a
+          Service. To accept that, add ``expectation-fails``, ``forbidden-open`` or
+          ``unmasqueraded`` to ``nodenet_ignore``. With ``nodenet_connect``, it opens
+          the expected connections, also the forbidden ones.
+        - Diagnosis (verify) - An audit fails if it cannot compare rules that a node
+          uses. For the old behaviour, set ``nodenet_fail_on``, or ``fail_on`` of
+          ``plan_report``, to ``[broken, differs, failed]``. If ``nodenet_ignore``
+          has ``not-compared``, add ``unused-not-compared``.
+        - Follow - Run the playbook ``follow`` again before you use ``announce``,
+          because the follower needs the right to send ARP.
+        - Follow - The follower opens the ports 10256 and 10249 only on a node whose
+          Services it follows. To monitor it elsewhere, set ``follow_healthz_bind_address``
+          and ``follow_metrics_bind_address`` to other ports.
+        - Follow - The role ``follow`` needs ``follow_token``. If you have used it
+          without one, run it with a token, or run the playbook ``follow``, on all
+          these nodes. Then replace the credentials of your kubeconfig, because root
+          on each node could read them.
+        - General - The filters ``read_plan``, ``differing_hosts``, ``cluster_source``
+          and ``route_localnet`` are gone. Pin a run with ``nodenet_plan``, and take
+          ``differing_hosts`` from the result of ``plan_report``. The roles select
+          the source and set the sysctl themselves.
+        - General - The modules ``change_step``, ``collect_archive``, ``explain_step``,
+          ``follow_configuration``, ``persist_rules``, ``prepare_node`` and ``run_code``,
+          and the filter ``api_access``, are private. Use the roles ``persistence``,
+          ``prerequisites`` and ``follow``, or the playbooks ``collect`` and ``explain``.
+        - 'Input - Delete ``nodenet_max_service_loss_percent``, ``nodenet_overlaps``,
+          ``nodenet_service_cidrs`` and ``nodenet_node_networks``, the options of
+          ``cluster_snapshot`` with these names, and each use of its result ``lost_services``.
+          A run of a role judges each loss instead. If your own task gives a snapshot
+          to ``kube_nat_chains``, set ``refuse: [losses]`` there.'
+        - Input - Quotes or brackets around a single path are removed. For a file
+          that has them in its name, write ``./[name]``.
         - 'Modules - A task without ``refuse`` fails if it would lock Ansible out,
           block the pods, or block a network that the node routes to. ``kube_nat_chains``
           and ``calico_host_ips`` fail if their list comes from the item of a loop:
-          put all entries into one task. For the old behaviour, set ``refuse: []``.
-          (since 0.14)'
+          put all entries into one task. For the old behaviour, set ``refuse: []``.'
         - 'Modules - A task without ``remember``, and the roles ``kube_nat`` and ``calico_nat``,
           update a last-applied configuration that the node has, so healing and a
           reboot keep their write. Such a task must cover all stored ``families``.
-          To stop storing a module, run ``node_agent`` with ``state: forgotten``.
-          (since 0.14)'
+          To stop storing a module, run ``node_agent`` with ``state: forgotten``.'
         - 'Modules - Delete ``calico_nat_service_loop_block_strict``, and the option
           ``strict`` of ``service_loop_block``, because a range that blocks pods is
           refused by default. Delete the option ``details`` of ``plan_report``: its
-          page and ``plan.json`` name the chains and sets. (since 0.14)'
-        - 'Modules - In a cluster with only IPv4, the Calico modules write IPv6 chains
-          only with ``families: [ipv4, ipv6]``. Remove old ones with ``state: absent``
-          and ``families: [ipv6]``. (since 0.5)'
+          page and ``plan.json`` name the chains and sets.'
         - 'Modules - In a loop, also in one around an include, ``floating_ip``, ``calico_masq``
           and ``service_loop_block`` keep the entries that the task does not name.
-          For the old behaviour, set ``exclusive: true``. (since 0.14)'
-        - Modules - Null, an empty string or an undefined variable fails a run instead
-          of removing entries or lifting a restriction. Write ``[]``, or leave the
-          variable out. If only some hosts define a value, write ``{{ name | default(none)
-          }}``. (since 0.7)
-        - 'Modules - Write once before kube-proxy or Felix starts again, because their
-          tools can crash on the old sets. Where a stopped Felix has left its chains,
-          that needs ``takeover: true``. With nft 1.1.2 or later, it needs ``CAP_SYS_ADMIN``,
-          and ``user.max_net_namespaces`` above 0. (since 0.6)'
+          For the old behaviour, set ``exclusive: true``.'
         - Modules - ``kube_nat_chains`` fails if ``services`` would lose their endpoints
           because ``endpoint_slices`` is not set. To remove them, set it to ``[]``.
-          (since 0.14)
-        - 'Molecule - If losses are refused, a change fails if it has no review, or
-          no longer reaches a host. Accept that with ``Accept-Loss: no-review``, or
-          with the host''s name. (since 0.11)'
         - Molecule - Move a ``settings.yml`` beside ``molecule.yml`` to ``config/settings.yml``.
-          (since 0.14)
-        - Molecule - Move your CI files away, run ``molecule_init`` again, and protect
-          the job that reaches the cluster as ``docs/ci.md`` says. The old jobs have
-          security faults. (since 0.12)
-        - Molecule - Tasks, lookups and inventory scripts cannot use ``ssh``, nor
-          sockets on localhost. Tag such tasks with ``molecule-notest``, and give
-          the scenario their data in files. Give a task of more than 30 minutes a
-          ``timeout``. Add any ``collections_path`` to ``molecule.yml``. (since 0.10)
-        - 'Molecule - The scenario fails for wrong pools, NAT addresses, floating
-          IPs and ``nodeport_addresses``: correct them. For an intended ``node_state:
-          absent``, add ``"HOST: removal"`` to the setting ``skip``. (since 0.9)'
         - Roles (review) - A run is refused if a new blocked range contains a network
           that the node routes to, or if ``bridge-nf-call-iptables`` would cut off
           the guests of a bridge. If you intend that, add the range or the bridge
-          to ``nodenet_accept``. (since 0.14)
+          to ``nodenet_accept``.
         - 'Roles (review) - A run is refused if it goes back to older objects, or
           lets in clients that a rule of the node blocks. For the old behaviour, set
-          ``node_accept: [older-objects, blocked-clients]``. (since 0.14)'
+          ``node_accept: [older-objects, blocked-clients]``.'
         - Roles (review) - A run is refused if two hosts are one machine, or if a
           host's ``ansible_host`` belongs to another Node. Correct the inventory,
-          or set ``node_name``. (since 0.14)
-        - 'Roles (review) - An expectation must work along its whole path, and a forbidden
-          connection must fail at each address. For a Service with the traffic policy
-          ``Local``, set ``frontend: load_balancer``, and have a node with an endpoint
-          in ``via``. (since 0.9)'
+          or set ``node_name``.
         - Roles (review) - Check mode and real runs create ``.nodenet`` beside the
-          inventory. For another place, set ``nodenet_dir``. (since 0.14)
-        - Roles (review) - Each review replaces the saved plan, so copy one that you
-          still need. Give the review and the write the same variables, best in the
-          inventory, or the pinned write stops. (since 0.10)
-        - 'Roles (review) - In ``nodenet_refuse``, replace ``dropped`` and ``rejected``
-          with ``losses``, or you miss losses such as a deleted Service. A preview
-          then also refuses effects that it cannot compute: complete its input, and
-          give it the output of ``kustomize build``, not patches. (since 0.6)'
-        - Roles (review) - In scripts, read ``entries`` or ``groups`` of the plan's
-          JSON, not ``changes`` or the Markdown. (since 0.9)
+          inventory. For another place, set ``nodenet_dir``.
         - 'Roles (review) - Losses of an edit or of a partial export are refused by
           default, and the refusal prints the ``nodenet_accept`` that lets them through.
           That includes a Service or floating IP that takes an address and port in
           use. For the old behaviour, set ``node_refuse: []``. If you have set that
-          only to spell out the default, remove it. (since 0.14)'
+          only to spell out the default, remove it.'
         - Roles (review) - The lists in ``nodenet_refuse``, ``node_refuse``, ``kube_nat_refuse``
           and ``calico_nat_refuse`` add up. To refuse an effect for one role only,
-          name it only in that role's variable. (since 0.14)
+          name it only in that role's variable.
         - Roles (review) - ``plan`` ignores ``nodenet_planned_input``. To compare
           the nodes with the objects of a plan, run the write with ``--check`` and
-          ``-e nodenet_plan=FILE``. (since 0.14)
-        - Roles - A batch that fails ends the play for all hosts, and no later play
-          of the command writes. Put ``flush_handlers`` before the role, and try again
-          with a new command. Keep ``serial`` if your play drains nodes. (since 0.12)
-        - Roles - A run fails on a node with the armed guard of another run. If your
-          play arms that guard, name it in ``node_guard``. (since 0.11)
+          ``-e nodenet_plan=FILE``.
         - 'Roles - A write opens real connections: those of ``node_expect``, which
           ``rollback`` also tries, and from pods to the cluster''s DNS and API server.
           To send nothing, set ``node_probe_expectations: false``, in the review as
-          in the write. (since 0.14)'
+          in the write.'
         - 'Roles - At boot, the node agent switches IPv4 forwarding on again if another
           file has overridden it. To prevent that, set ``prerequisites_ip_forward:
-          false``, and remove the line from ``/etc/sysctl.d/90-nodenet.conf``. (since
-          0.14)'
+          false``, and remove the line from ``/etc/sysctl.d/90-nodenet.conf``.'
         - 'Roles - Each write has a first node, batches and a guard, and installs
           the node agent. So has ``prepare``; a removal has no guard. To write all
           nodes at once without a guard, set ``nodenet_serial: 100%`` and ``nodenet_commit_confirm:
           false``. Use the strategy ``linear``: with ``free``, a write has neither,
-          and is refused if you have asked for them. (since 0.14)'
+          and is refused if you have asked for them.'
         - Roles - IPv6 forwarding is switched on only in a cluster with IPv6. For
-          the old behaviour, set ``prerequisites_ipv6_forwarding=true``. (since 0.14)
-        - Roles - If ``kube_nat_detect_local`` has two networks of one family, replace
-          them with one that covers both. (since 0.9)
-        - Roles - If a node has lost an IPv6 route from router advertisements, set
-          ``accept_ra=2`` on that interface, wait for the route, and run ``prepare``.
-          (since 0.2)
+          the old behaviour, set ``prerequisites_ipv6_forwarding=true``.
         - Roles - Replace ``calico_nat_masq_dataplane`` and ``calico_nat_floating_ip_dataplane``
           with ``calico_nat_dataplane``. Replace ``kube_nat_state_dir``, ``calico_nat_state_dir``
           and ``persistence_state_dir`` in extra variables with ``node_state_dir``.
-          (since 0.14)
         - Roles - Replace the entry point ``modules`` of ``node`` with ``--tags kube_nat,calico_nat``,
           and ``units`` of ``persistence`` with that role. The tasks have other names,
-          so replace ``--start-at-task`` with tags. (since 0.14)
+          so replace ``--start-at-task`` with tags.
         - Roles - Run the role ``node`` or ``prepare`` once on each node, also on
           those that you have cleaned with ``remove``. That closes a node whose ``127.0.0.1``
-          is open to other hosts. (since 0.14)
+          is open to other hosts.
         - Roles - The results ``kube_nat_result`` and ``calico_nat_*_result`` are
           gone. Read ``review.json`` or ``result.json``, or register the module's
-          result in your own task. (since 0.14)
-        - 'Roles - With ``node_kube_nat: false``, a node with kube-proxy forgets its
-          stored Services. To leave them out for one run, use ``--skip-tags kube_nat``.
-          (since 0.13)'
+          result in your own task.
         - Roles - ``nodenet_probes``, ``nodenet_probe_tasks``, ``nodenet_strict``,
           ``nodenet_serial``, ``nodenet_plan``, and ``changes`` in ``nodenet_fail_on``
           also apply to the roles, so a strict role needs a plan. If they are meant
-          only for ``plan`` or ``apply``, pass them with ``-e``. (since 0.14)
+          only for ``plan`` or ``apply``, pass them with ``-e``.
+  0.15.0:
+    changes:
+      breaking_changes:
+        - All (1st step) - Before you upgrade, write the plans that you have reviewed,
+          and confirm or roll back each run whose guard is armed. A new version refuses
+          the plans of another one, and may be unable to write under its guard.
+        - All (2nd step) - Upgrade all controllers. Review with ``--check --diff``
+          before you write, and read the summary and the warnings. The review stops
+          at each value that is no longer valid, and warns about each variable that
+          no longer exists.
       release_summary: A node finds its own pods, and a module runs if it has input.
-        The porting guide is for all earlier versions. Begin with its steps 1 and
-        2, and skip each step that ends with your version or an older one.
+        To upgrade, begin with the 1st and 2nd step below. Then follow the porting
+        guide of each version after yours.
     fragments:
       - 0.15.0.yml
     release_date: '2027-01-08'

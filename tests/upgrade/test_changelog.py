@@ -21,26 +21,25 @@ def _releases():
     return yaml.safe_load((TOP / "changelogs/changelog.yaml").read_text())["releases"]
 
 
-def test_the_changelog_has_only_the_version_of_the_collection():
-    assert list(_releases()) == [yaml.safe_load((TOP / "galaxy.yml").read_text())["version"]], ADVICE
+def test_the_changelog_ends_with_the_version_of_the_collection():
+    assert list(_releases())[-1] == yaml.safe_load((TOP / "galaxy.yml").read_text())["version"], ADVICE
     assert merged(_releases()) == _releases(), ADVICE
 
 
 def test_the_changes_of_a_version_are_short():
-    [release] = _releases().values()
+    *_earlier, release = _releases().values()
     entries = [entry for name, section in release["changes"].items() if name not in (STEPS, "release_summary")
                for entry in section]
     assert len(" ".join(entries).split()) <= 800, "merge entries, and leave the details to the commits"
 
 
 def test_a_new_version_keeps_only_the_upgrade_steps_of_earlier_ones():
-    old = {"changes": {"bugfixes": ["Roles - Old fix."], STEPS: ["All - Step 1. Review.", "Roles - Do A. (since 0.5)",
-                                                                 "Roles - Do B."]}}
+    first = "All (1st step) - Review."
+    old = {"changes": {"bugfixes": ["Roles - Old fix."], STEPS: [first, "Roles - Do B."]}, "release_date": "2027-01-01"}
     new = {"changes": {"bugfixes": ["Roles - New fix."], STEPS: ["Roles - Do C."]}, "release_date": "2027-02-01"}
-    assert merged({"0.10.1": new, "0.9.0": old}) == {"0.10.1": {"release_date": "2027-02-01", "changes": {
-        "bugfixes": ["Roles - New fix."],
-        STEPS: ["Roles - Do C. (since 0.10.1)", "All - Step 1. Review.", "Roles - Do A. (since 0.5)",
-                "Roles - Do B. (since 0.9)"]}}}
+    assert merged({"0.10.1": new, "0.9.0": old, "0.8.0": {"changes": {"bugfixes": ["Roles - Older fix."]}}}) == {
+        "0.9.0": {"changes": {STEPS: ["Roles - Do B."]}},
+        "0.10.1": {**new, "changes": {**new["changes"], STEPS: [first, "Roles - Do C."]}}}
 
 
 def test_private_plugins_are_no_news():
