@@ -1,9 +1,9 @@
 ---
 # Removes what the collection created on the nodes: rules, sets, systemd units, the node agent and its saved data.
 # Calico's rules are removed only if their list or node_calico_nat: true is set. Packages, the current values of the
-# sysctls of the role prerequisites, and rules of other programs do not change. Services stop working on the nodes, and
-# rollback.yml cannot undo that. Changes no node if it cannot read one, stops at the first failure, and ends with a
-# table of what happened on each node.
+# sysctls of the role prerequisites, and rules of other programs do not change. Without kube-proxy, Services stop
+# working on the nodes. rollback.yml cannot undo a removal. Changes no node if it cannot read one, stops at the first
+# failure, and ends with a table of what happened on each node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.remove
 #

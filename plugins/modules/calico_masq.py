@@ -51,7 +51,7 @@ options:
   allow_empty:
     description:
       - Accept input without any pool. By default, the module fails in this case, because the cause is usually a failed
-        read, and the run would stop all masquerading. An empty O(pools) needs this only on a node that has pools.
+        read, and pods could lose their masquerading. An empty O(pools) needs this only on a node that has pools.
       - Also accept a O(cluster) without Nodes or without FelixConfiguration on a node whose rules depend on them.
       - Also write input in which a misspelling would remove or redirect a rule. By default, the module fails.
     type: bool

@@ -26,6 +26,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from packaging.version import Version
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
 from playbook_docs import PLAYBOOKS, playbooks_section
 
@@ -125,6 +126,10 @@ def all_returns(module: str) -> dict[str, Any]:
     """Return the whole documentation of a rule module's return values."""
     values = yaml.safe_load(ModuleDocFragment.RETURN)
     only_of = {"entry_effects": _WITH_ENTRIES, "ingress_edits": ["ingress_filter"]}
+    first = Version(re.search(r"(?m)^version_added: (.*)", (TOP / f"plugins/modules/{module}.py").read_text())[1])
+    for value in values.values():
+        if Version(value.get("version_added", "999")) <= first:
+            del value["version_added"]
     return {name: value for name, value in values.items() if module in only_of.get(name, [module])}
 
 

@@ -252,6 +252,5 @@ def test_each_format_has_the_keys_of_its_version(tmp_path):
 def test_the_manual_has_the_version_of_each_format():
     page = (Path(__file__).parents[2] / "docs/versions.md").read_text(encoding="utf-8")
     listed = {name: int(version) for name, version in re.findall(r"(?m)^\| ([a-z -]+) \| (\d+) \|$", page)}
-    reports = (formats.PLAN, formats.PLAN_VALUE, formats.AUDIT_REPORT, formats.WRITE_RESULT)
     assert listed == {stored.name: stored.version for stored in vars(formats).values()
-                      if isinstance(stored, formats.Format) and stored.version > 1 and stored not in reports}
+                      if isinstance(stored, formats.Format) and stored.version > 1}

@@ -31,7 +31,7 @@ from .chains import absent_rules, desired_rules
 from .flows import planned_flows
 from .objects import read_hosts
 
-_NO_MASQUERADING = "This run would stop all masquerading"
+_NO_MASQUERADING = "This run would leave the node without a masqueraded pool"
 _EMPTY_LIST = "pools: the list is empty"
 
 
