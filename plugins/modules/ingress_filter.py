@@ -105,13 +105,11 @@ entry_effects:
   returned: by a task of a module with such entries, for O(state=present) without O(saves)
   type: list
   elements: dict
-  version_added: 0.13.0
 ingress_edits:
   description: The ingress entries that change.
   returned: by a task of C(ingress_filter) in check mode, if something changes
   type: list
   elements: dict
-  version_added: 0.15.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode
@@ -159,12 +157,10 @@ followed:
     only options.
   returned: on a node on which the role C(metal.nodenet.follow) keeps the rules of this module up to date
   type: bool
-  version_added: 0.7.0
 left_to:
   description: The running program that keeps the rules.
   returned: if the playbook C(metal.nodenet.remove) has found kube-proxy or Felix
   type: str
-  version_added: 0.12.0
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true), if the node has a saved configuration, or if entries that name pods

@@ -39,9 +39,9 @@ argument_specs:
       calico_nat_masq_allow_empty:
         description:
           - Accept input without any pool. By default, the module fails in this
-            case, because the cause is usually a failed read, and the run would
-            stop all masquerading. An empty O(calico_nat_masq_pools) needs this
-            only on a node that has pools.
+            case, because the cause is usually a failed read, and pods could lose
+            their masquerading. An empty O(calico_nat_masq_pools) needs this only
+            on a node that has pools.
           - Also accept a O(calico_nat_cluster) without Nodes or without FelixConfiguration
             on a node whose rules depend on them.
           - Also write input in which a misspelling would remove or redirect a rule.
@@ -458,6 +458,9 @@ argument_specs:
           - Effects on new connections that a run must not have. For example, with
             V(losses) the task fails before it writes if connections would fail
             that could work before.
+          - Unless the list is empty, a task also refuses an address for which another
+            machine answers. V([]) refuses only an ingress entry that locks Ansible
+            out.
           - The default is C(node_refuse).
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
