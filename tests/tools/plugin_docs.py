@@ -26,8 +26,8 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from packaging.version import Version
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
+from packaging.version import Version
 from playbook_docs import PLAYBOOKS, playbooks_section
 
 TOP = Path(__file__).resolve().parents[2]
