@@ -10,6 +10,8 @@ import os
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from ....module_utils.reconcile.node_harm import HARMS
+
 #: Names the file that gets one line of JSON for each task.
 TASKS_FILE = "NODENET_TASKS_FILE"
 #: With this variable, the tasks are only listed. The containers do not have their pods and addresses yet.
@@ -25,7 +27,7 @@ def run_and_note(host: str, module: str, options: Mapping[str, Any],
     given = {name: value for name, value in options.items() if name not in _ADDED_OPTIONS}
     # A handler can have a task, too.
     result = {"changed": True} if ONLY_LISTS in os.environ else run()
-    line = json.dumps([host, module, given, result.get("traffic"), result.get("diff")], default=str)
+    line = json.dumps([host, module, given, result.get("traffic"), result.get("diff"), result.get(HARMS)], default=str)
     with open(os.environ[TASKS_FILE], "ab", buffering=0) as file:
         file.write(f"{line}\n".encode())
     return result

@@ -25,6 +25,8 @@ class ModuleTask(NamedTuple):
     #: These fields of its result.
     traffic: Mapping[str, Any] | None
     diff: Sequence[Mapping[str, str]] | None
+    #: The fields of each ``NodeHarm``, such as a port that an ingress entry opens.
+    harms: Sequence[Sequence[Any]] | None = None
 
 
 class PlayRecord(NamedTuple):

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import difflib
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import starmap
 from typing import Any
 
 from ....module_utils.messages import printable
+from ....module_utils.reconcile.node_harm import NodeHarm
 from ...change.judge.accepted_names import AcceptedNames
 from ...common.report.traffic import Traffic, read_traffic
 from .play_record import ModuleTask
@@ -18,6 +20,8 @@ from .play_record import ModuleTask
 _WITHOUT_ROLE: Mapping[str, Any] = {"failed": [], "groups": [], "entries": [],
                                     "verdict": {"harms": [], "accept": [], "refused": False, "result": ""}}
 _MOST_LINES = 300
+#: A host, the name that accepts the loss, and its text.
+_Loss = tuple[str, str, str]
 
 
 def with_tasks(saved: Mapping[str, Any] | None, tasks: Sequence[ModuleTask], edited: Collection[str],
@@ -29,7 +33,7 @@ def with_tasks(saved: Mapping[str, Any] | None, tasks: Sequence[ModuleTask], edi
     saved = saved or _WITHOUT_ROLE
     traffics = [(task, read_traffic(task.traffic)) for task in tasks if task.traffic]
     is_complete = not any(traffic.unfinished or traffic.unlisted_losses for _task, traffic in traffics)
-    harms = _harms(traffics, edited, accepted)
+    harms = _harms(_losses(tasks, traffics), edited, accepted)
     refused, verdict = sorted({harm["subject"] for harm in harms if harm["ruling"] == "refused"}), saved["verdict"]
     return {**saved, "groups": [*saved["groups"], {"hosts": [task.host for task in tasks]}],
             "verdict": {"harms": [*verdict["harms"], *harms], "accept": [*verdict["accept"], *refused],
@@ -37,15 +41,20 @@ def with_tasks(saved: Mapping[str, Any] | None, tasks: Sequence[ModuleTask], edi
                         "result": verdict["result"] if is_complete else "unknown"}}
 
 
-def _harms(traffics: Sequence[tuple[ModuleTask, Traffic]], edited: Collection[str],
-           accepted: AcceptedNames) -> list[dict[str, Any]]:
-    hosts_by_loss = defaultdict(list)
+def _losses(tasks: Sequence[ModuleTask], traffics: Sequence[tuple[ModuleTask, Traffic]]) -> Iterator[_Loss]:
     for task, traffic in traffics:
-        unless_accepted = "refused" if task.host in edited else "reported"
         for change in (change for change in traffic.known_changes if change.is_loss):
             name = change.service_name or change.floating_ip or next(iter(change.entries), task.module)
-            ruling = "accepted" if accepted.covering([name]) else unless_accepted
-            hosts_by_loss[name, change.text, ruling].append(task.host)
+            yield task.host, name, change.text
+    for task in tasks:
+        yield from ((task.host, harm.subject, harm.text) for harm in starmap(NodeHarm, task.harms or ()))
+
+
+def _harms(losses: Iterable[_Loss], edited: Collection[str], accepted: AcceptedNames) -> list[dict[str, Any]]:
+    hosts_by_loss = defaultdict(list)
+    for host, name, text in losses:
+        unless_accepted = "refused" if host in edited else "reported"
+        hosts_by_loss[name, text, "accepted" if accepted.covering([name]) else unless_accepted].append(host)
     return [{"kind": "loss", "subject": name, "text": text, "ruling": ruling, "hosts": hosts}
             for (name, text, ruling), hosts in hosts_by_loss.items()]
 
