@@ -35,7 +35,7 @@ def find_causes(plan: Plan, containers: Containers, failed: Sequence[Check]) -> 
     for check, hop in zip(failed, first):
         stops = [FailureCause(hosts[place[0]], end.stop) for place in (hop, *second[hop]) for end in ends[place]
                  if end.stop]
-        if "replies_from" in check.request and stops:
+        if check.must_pass and stops:
             causes[id(check)] = stops[0]
         elif wrong := _diverted_later(check, second[hop], ends):
             causes[id(check)] = FailureCause(hosts[wrong[0][0]], _diversion(plan, check, *wrong))
@@ -90,7 +90,7 @@ def _mistake(plan: Plan, check: Check, hop: _Hop, end: TracedEnd) -> str:
     node, source, _protocol, address, port = hop
     request, server = check.request, f"{end.address} {end.port}"
     if "replies_from" not in request:
-        return "" if end.stop else f"no rule blocks the connections of {check.subject}"
+        return "" if end.stop or check.must_pass else f"no rule blocks the connections of {check.subject}"
     if server not in check.servers:
         if server == f"{address} {port}":
             return f"no rule leads this address and port to a pod of {check.subject}"

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ...module_utils.messages import first_names
+from ...module_utils.trace.model.ranges import ANY, Ranges
 from .nodes import Node
 from .settings import Settings
 
@@ -20,6 +21,8 @@ from .settings import Settings
 _TIMEOUT = 5
 #: The kind of the checks of ``node_expect``.
 EXPECTATION = "expectation"
+#: How the kinds of the checks of ``node_ingress`` begin.
+GETS_IN, KEPT_OUT = "gets in", "is kept out"
 
 
 @dataclass(frozen=True)
@@ -36,6 +39,18 @@ class Check:
     sender: str
     #: The check in the format of packets.py.
     request: dict[str, Any]
+    #: The addresses of the clients outside for which it expects the same.
+    clients: Ranges = ANY
+
+    @property
+    def is_of_filter(self) -> bool:
+        """Whether it only tests if ``node_ingress`` lets a connection pass."""
+        return self.kind.startswith((GETS_IN, KEPT_OUT))
+
+    @property
+    def must_pass(self) -> bool:
+        """Whether no rule may stop its requests."""
+        return "replies_from" in self.request or self.kind.startswith(GETS_IN)
 
     @property
     def servers(self) -> list[str]:
@@ -69,7 +84,7 @@ class Checks:
             self.failed.append((check, reason))
 
     def add(self, node: Node, kind: str, subject: str, sender: tuple[str, str], to: str,
-            request: dict[str, Any]) -> None:
+            request: dict[str, Any], clients: Ranges = ANY) -> None:
         """Add a check unless the user skips it. ``sender`` is the container, and the pod in it or an empty text."""
         name = f"{subject}: {kind}, {to}"
         if self.settings.skips(subject) or self.settings.skips(name):
@@ -77,7 +92,7 @@ class Checks:
             return
         waits = {} if request.keys() & {"dropped", "blocked", "no_reply_from"} else {"timeout": _TIMEOUT}
         self.all.append(Check(node.host, kind, subject, name, sender[0], {"from": "/".join(sender), "to": to,
-                                                                          **waits, **request}))
+                                                                          **waits, **request}, clients))
 
 
 def ways_out(failed: Sequence[Check]) -> list[str]:

@@ -16,7 +16,7 @@ from ...module_utils.trace.compare.effects import LOSSES
 from ..change.judge.gate import BY_CAUSE
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
-from ..common.variables.settings import EGRESS
+from ..common.variables.settings import EGRESS, INGRESS
 from .entries.calico import CalicoChecks
 from .export import Export, Item, value
 from .kept_proxy import stand_in_options
@@ -107,7 +107,7 @@ def left_by_pods(export: Export, earlier: Mapping[str, EarlierNode],
     for name in earlier.keys() & present.keys():
         old, new = earlier[name], present[name]
         edited = {variable for variable, _text in old.hashes.items() ^ new.hashes.items()}
-        if any(not variable.startswith("calico_nat_") for variable in edited - {_FLOATING_IPS, EGRESS}):
+        if any(not variable.startswith("calico_nat_") for variable in edited - {_FLOATING_IPS, EGRESS, INGRESS}):
             continue
         for service in sorted(old.balanced.keys() - new.balanced.keys()):
             item = export.health_checked.get(service)

@@ -27,12 +27,10 @@ from ..common.variables.expect_variables import requested_entry
 from .checks import EXPECTATION, Checks
 from .entries.calico import CalicoChecks
 from .export import Export
-from .network import GATEWAY, Network
+from .network import GATEWAY, RESERVED, Network
 from .nodes import Node
 from .services import requests_for
 
-#: A container can have none of these addresses.
-_RESERVED = {4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"), 6: ("::/8", "fe00::/7")}
 #: So many pods of a namespace connect in each family. Each needs a network namespace in the container.
 _MOST_CLIENTS = 8
 
@@ -109,7 +107,7 @@ class NodeExpectations:
         if "/" not in text:
             return [text]
         network, (first, end) = ip_network(text), network_ranges(text)
-        hosts = subtract(self._export.layout.outside_part(text), union(map(network_ranges, _RESERVED[network.version])))
+        hosts = subtract(self._export.layout.outside_part(text), union(map(network_ranges, RESERVED[network.version])))
         if network.num_addresses > 2:
             hosts = intersect(hosts, (first + 1, end - 1))
         return [str(network[number - first]) for number in sorted({hosts[0], hosts[-1] - 1})] if hosts else []

@@ -20,7 +20,7 @@ from ...module_utils.expectations.expectation import as_address
 from ...module_utils.expectations.layout import valid_networks
 from ...module_utils.pods.selection import ANY_POD, selects
 from ..common.node.exported_pods import pool_networks_in
-from ..common.variables.settings import EGRESS
+from ..common.variables.settings import EGRESS, INGRESS
 from .export import Item, family, plain
 from .network import is_in
 from .nodes import Node
@@ -106,6 +106,8 @@ class _MadeUpCluster:
         entries = node.variables.get(EGRESS) or ()
         self._versions.update(map(family, (*_pod_networks(node), *(mapping["external"] for mapping in _mappings(node)),
                                            *(entry["address"] for entry in entries))))
+        self._versions.update(family(text) for entry in node.variables.get(INGRESS) or ()
+                              for text in (entry.get("address") or "", *check_type_list(entry["allow"])))
         for address in (plain(mapping["internal"]) for mapping in _mappings(node) if mapping.get("internal")):
             if not self._is_taken(address):
                 self._pods[f"default/pod-{len(self._pods)}"] = node.host, [address]

@@ -14,10 +14,11 @@ import json
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from ipaddress import ip_network
+from ipaddress import IPv4Address, IPv6Address, ip_network, summarize_address_range
 from typing import Any
 
 from ...module_utils.expectations.expectation import as_address
+from ...module_utils.trace.model.ranges import Ranges, intervals
 from .export import Export, family, value
 from .nodes import Node
 
@@ -30,6 +31,9 @@ PORT = 8080
 CLIENT_MARK = 1
 #: The two ends of the link between the gateway and a node, by family.
 GATEWAY_END, NODE_END = {4: "169.254.0.1", 6: "fe80::2"}, {4: "169.254.0.2", 6: "fe80::3"}
+EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
+#: A container can have none of these addresses.
+RESERVED = {4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"), 6: ("::/8", "fe00::/7")}
 #: Reserved networks, for addresses that the export does not have.
 _SPARE = {4: ("198.18.0.0/15", "192.0.2.0/24"), 6: ("2001:db8:ffff::/64", "2001:2::/64")}
 _SYSCTLS = {"net/ipv4/ip_forward": 1, "net/ipv6/conf/all/forwarding": 1,
@@ -41,6 +45,18 @@ _words = re.compile(r"[0-9a-f.:]{3,}").findall
 def is_in(address: str, networks: Iterable[str]) -> bool:
     """Return whether one of the networks contains an address."""
     return any(ip_network(address).overlaps(ip_network(network, strict=False)) for network in networks)
+
+
+def address_of(number: int, version: int) -> IPv4Address | IPv6Address:
+    """Return the address that a number stands for."""
+    return IPv4Address(number) if version == 4 else IPv6Address(number)
+
+
+def networks_in(addresses: Ranges, version: int) -> list[str]:
+    """Return addresses as networks, the widest first."""
+    parts = [part for first, end in intervals(addresses)
+             for part in summarize_address_range(address_of(first, version), address_of(end - 1, version))]
+    return [str(part) for part in sorted(parts, key=lambda part: part.prefixlen)]
 
 
 class Network:

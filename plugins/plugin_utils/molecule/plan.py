@@ -31,6 +31,7 @@ from .earlier import (
 )
 from .entries.calico import AddressClaim, CalicoChecks, add_lacking_mappings
 from .entries.egress import add_entries_without_pods, add_shared_addresses
+from .entries.ingress import IngressChecks
 from .expected import NodeExpectations, add_unsent, groups_of
 from .export import Export, Item, name_of
 from .kept_proxy import Canaries, canaries_of, has_services, nodes_with_stand_in, stand_in_options
@@ -199,14 +200,18 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
         own.place_clients(network)
     _add_services(export, [own.node for own in tested], with_stand_in, network, checks, pools)
     without_checks = []
-    for own, calico_checks in zip(tested, calico):
+    ingress = [IngressChecks(export, own.node, nodes, network, checks) for own in tested]
+    for own, calico_checks, ingress_checks in zip(tested, calico, ingress):
         # The checks of Services alone would only test the stand-in.
         first = len(checks.all) if own.node in with_stand_in else 0
         calico_checks.add(network, checks)
         own.add(network, checks)
         calico_checks.egress_checks().add(network, checks)
+        ingress_checks.add()
         if own.node.host not in {check.host for check in checks.all[first:]}:
             without_checks.append(own.node)
+    for ingress_checks in ingress:
+        ingress_checks.adapt_other_checks()
     _leave_out(without_checks, len(without_checks) < len(tested), checks)
     return network
 
@@ -350,6 +355,8 @@ def failure_lines(check: Check, result: str, cause: FailureCause | None) -> list
         return [f"  {printable(result)}"]
     expected = next((text for key, text in _FAILURES.items() if key in request), None) or (
         f"replies from {_some(request['replies_from']) or 'a pod, but none is behind this address'}")
+    if check.is_of_filter:
+        expected += f" for {request['source']}. The scenario refuses each connection that the filter lets pass"
     if "masqueraded" in request:
         expected += f"; client address {'other than ' if request['masqueraded'] else ''}{request['source']}"
     if "client_addresses" in request:

@@ -9,7 +9,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from itertools import product
+from itertools import chain, product
 
 from ...module_utils.messages import first_names
 from .checks import Check
@@ -22,7 +22,11 @@ from .settings import ScenarioError
 
 #: Checks that a container runs at the same time, each in a thread.
 _BATCH = 100
-_CNI_TABLE = "molecule-cni"
+_TABLE = "molecule-verify"
+_AS_CNI = "type nat hook postrouting priority 100"
+#: After the chain of ``node_ingress``, and before all translations and the filters of kube-proxy.
+_BEHIND_FILTER = "type filter hook prerouting priority -120"
+_REFUSING = ("ct state new meta l4proto tcp reject with tcp reset", "ct state new meta l4proto udp reject")
 _IP = {4: "ip", 6: "ip6"}
 _STOP_SERVERS = ("timeout", "20", "sh", "-c", "while pkill -f 'packets.py [s]tand-in-at'; do sleep 0.05; done")
 
@@ -41,11 +45,19 @@ def send_checks(plan: Plan, containers: Containers) -> list[tuple[Check, str]]:
                 f"route replace default via {address} dev {port_of(position)} table {table}\n"
                 for address in NODE_END.values() for table in (CLIENT_TABLE, "main")))
             checks = [check for check in plan.checks.all if check.host == node.host]
-            with (_leading(containers, plan.network[node.name]["led_addresses"], port_of(position)),
-                  _masquerading(containers, node.name, checks)):
-                for results in on_each((node.name, GATEWAY), partial(_send, containers, checks)).values():
-                    failed += results
+            with _leading(containers, plan.network[node.name]["led_addresses"], port_of(position)):
+                failed += _send_on(containers, node.name, checks)
     return failed
+
+
+def _send_on(containers: Containers, node: str, checks: Sequence[Check]) -> Iterator[tuple[Check, str]]:
+    """Yield those of a node's checks that fail. Those of its filter come last, because they need other rules."""
+    usual, of_filter = ([check for check in checks if check.is_of_filter == flag] for flag in (False, True))
+    for own, hook, rules in ((usual, _AS_CNI, _masquerading(usual)), (of_filter, _BEHIND_FILTER, _REFUSING)):
+        if own:
+            with _with_rules(containers, node, hook, rules):
+                senders = dict.fromkeys([node, GATEWAY, *(check.sender for check in own)])
+                yield from chain(*on_each(senders, partial(_send, containers, own)).values())
 
 
 @contextmanager
@@ -63,18 +75,21 @@ def _leading(containers: Containers, addresses: Mapping[str, bool], port: str) -
         yield
 
 
-@contextmanager
-def _masquerading(containers: Containers, node: str, checks: Sequence[Check]) -> Iterator[None]:
+def _masquerading(checks: Sequence[Check]) -> list[str]:
     """Masquerade the connections that must keep their source, as a CNI would. Otherwise they would need no rule."""
     ends = [(check.request["source"], check.request["to"].split()[1]) for check in checks
             if check.kind.startswith(KEPT_SOURCE)]
-    rules = [f"{_IP[family(pod)]} saddr {pod} {_IP[family(pod)]} daddr {server} masquerade" for pod, server in ends]
+    return [f"{_IP[family(pod)]} saddr {pod} {_IP[family(pod)]} daddr {server} masquerade" for pod, server in ends]
+
+
+@contextmanager
+def _with_rules(containers: Containers, node: str, hook: str, rules: Sequence[str]) -> Iterator[None]:
+    """Give a node a chain with these rules, if there are any."""
     with ExitStack() as cleanup:
         if rules:
             containers.run(node, "nft", "-f", "-", stdin="\n".join([
-                f"table inet {_CNI_TABLE} {{", "chain postrouting {", "type nat hook postrouting priority 100",
-                *rules, "}", "}", ""]))
-            cleanup.callback(containers.run, node, "nft", "delete", "table", "inet", _CNI_TABLE)
+                f"table inet {_TABLE} {{", "chain checks {", hook, *rules, "}", "}", ""]))
+            cleanup.callback(containers.run, node, "nft", "delete", "table", "inet", _TABLE)
         yield
 
 

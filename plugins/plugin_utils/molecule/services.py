@@ -15,6 +15,8 @@ import yaml
 from ...module_utils.cluster.conversions import as_list, as_number, as_text
 from ...module_utils.cluster.reduce import proxy_config_text
 from ...module_utils.kube_proxy.gates import EXTERNAL_IPS_GATE
+from ...module_utils.trace.model.ranges import ANY, complement, contains, union
+from ...module_utils.trace.model.values import address_number, network_ranges
 from .checks import Checks
 from .export import Endpoint, Export, Item, family, name_of, plain, value, varied
 from .network import CLIENT, GATEWAY, Network, is_in
@@ -159,17 +161,20 @@ class ServiceChecks:
         source: str | None = stranger
         ranges = [cidr.strip() for cidr in service["spec"].get("loadBalancerSourceRanges") or ()
                   if family(cidr) == version]
-        if frontend.kind == _LOAD_BALANCER and ranges and not is_in(stranger, ranges):
+        clients = union(map(network_ranges, ranges)) if frontend.kind == _LOAD_BALANCER and ranges else ANY
+        if not contains(clients, address_number(stranger)):
             source = self._network.outside_client_in(ranges)
             if "replies_from" in expected:
                 self._checks.add(node, "load-balancer IP from outside of its source ranges", name, (GATEWAY, CLIENT),
-                                 frontend.to, {"source": stranger, **self._failure("dropped", frontend)})
+                                 frontend.to, {"source": stranger, **self._failure("dropped", frontend)},
+                                 complement(clients))
         if source is None:
             self._checks.left_out["source ranges that have only addresses of the cluster"].add(name)
             return
         if local and "replies_from" in expected:
             expected["client_addresses"] = [source]
-        self._checks.add(node, frontend.kind, name, (GATEWAY, CLIENT), frontend.to, {**expected, "source": source})
+        self._checks.add(node, frontend.kind, name, (GATEWAY, CLIENT), frontend.to, {**expected, "source": source},
+                         clients)
 
     def _expected(self, service: Item, frontend: _Frontend, local: bool) -> dict[str, Any]:
         """Return which endpoints reply, or how connections fail."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
-from ipaddress import ip_network, summarize_address_range
+from ipaddress import ip_network
 from itertools import islice
 from typing import NamedTuple
 
@@ -26,13 +26,12 @@ from ....module_utils.trace.model.values import network_ranges
 from ...common.variables.settings import EGRESS
 from ..checks import Checks
 from ..export import Export, Item, family, plain
-from ..network import PORT, Network, is_in, pod_cidrs
+from ..network import EVERYWHERE, PORT, Network, is_in, networks_in, pod_cidrs
 from ..nodes import Node
 from ..variables import UNDEFINED
 
 #: How the kinds of the checks begin in which an entry sets the source.
 SOURCE, KEPT_SOURCE, OUTGOING = "source address", "kept source address", "floating IP as the source"
-_EVERYWHERE = ("0.0.0.0/0", "::/0")
 #: The number of tested pods for each destination of an entry.
 _PODS = 2
 
@@ -52,7 +51,7 @@ class EgressEntry(NamedTuple):
         """Read an entry. Only the destinations in the family of its address count."""
         address = "" if given["address"] == "keep" else plain(given["address"])
         networks = [str(ip_network(text.strip(), strict=False)) for text in check_type_list(given.get("to") or [])]
-        return cls(given["from"], [network for network in networks or _EVERYWHERE
+        return cls(given["from"], [network for network in networks or EVERYWHERE.values()
                                    if not address or family(network) == family(address)], address,
                    boolean(given.get("announce") or False, strict=False))
 
@@ -151,10 +150,7 @@ class EgressChecks:
         taken = [network for earlier in self.entries[:self.entries.index(entry)] if self.selects(earlier, pod)
                  for network in earlier.destinations if family(network) == family(pod)]
         ranges = subtract(self._export.layout.outside_part(destination), union(map(network_ranges, taken)))
-        address_type = type(ip_network(destination).network_address)
-        parts = [part for first, end in zip(ranges[::2], ranges[1::2], strict=True)
-                 for part in summarize_address_range(address_type(first), address_type(end - 1))]
-        return [str(part) for part in sorted(parts, key=lambda part: part.prefixlen)]
+        return networks_in(ranges, family(destination))
 
 
 def add_entries_without_pods(export: Export, hosts: Sequence[EgressChecks], checks: Checks) -> None:

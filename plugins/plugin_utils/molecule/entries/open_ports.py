@@ -19,7 +19,7 @@ def tested_ports(given: object) -> dict[tuple[str, int], bool]:
     """
     if given is None:
         return {(protocol, PORT): True for protocol in PROTOCOLS}
-    ranges = list(map(_port_range, check_type_list(given)))
+    ranges = list(map(port_range, check_type_list(given)))
     ends = {number for _protocol, ports in ranges for number in (ports.start, ports.stop - 1)}
     beside = {(protocol, number) for protocol, ports in ranges for number in (ports.start - 1, ports.stop)
               if protocol in PROTOCOLS and 0 < number < 65536}
@@ -27,7 +27,7 @@ def tested_ports(given: object) -> dict[tuple[str, int], bool]:
             for protocol, number in sorted({*beside, *((name, end) for name in PROTOCOLS for end in {*ends, PORT})})}
 
 
-def _port_range(given: object) -> tuple[str, range]:
+def port_range(given: object) -> tuple[str, range]:
     """Return the protocol and the ports of a value such as ``25`` or ``6000-6009/udp``."""
     numbers, _slash, protocol = str(given).strip().lower().partition("/")
     first, _dash, last = numbers.partition("-")

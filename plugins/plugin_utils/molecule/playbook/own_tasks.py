@@ -13,7 +13,7 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.cluster.input import with_inline_services
-from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE
+from ....module_utils.netfilter.nftables.own_table import OWN_LISTS
 from ...common.variables.entry_lists import ENTRY_LISTS
 from ...common.variables.settings import CALICO_MODULES, EGRESS, KUBE_PROXY, prefix_of, role_variables
 from ..export import Export, Item, plain, value
@@ -81,7 +81,7 @@ def _joined(earlier: Sequence[Any], given: Any, is_absent: bool) -> list[Any]:
 
 
 def _switch(variables: dict[str, Any], module: str, options: _Options, is_on: bool) -> None:
-    if module != EGRESS_MODULE:
+    if module not in OWN_LISTS:
         variables["node_kube_nat" if module == KUBE_PROXY else prefix_of(module)] = is_on
     if not options.get("cluster") and (variables.get(EGRESS) or options.get("mappings")):
         variables[WITHOUT_EXPORT] = True
