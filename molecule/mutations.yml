@@ -134,6 +134,26 @@
   file: plugins/module_utils/netfilter/nftables/own_table.py
   old: '["ct status dnat return", '
   new: "["
+- what: The ingress filter comes after the translation of node ports
+  scenario: ingress_filter
+  file: plugins/module_utils/netfilter/nftables/ingress_rules.py
+  old: "_PRIORITY = -130"
+  new: "_PRIORITY = -90"
+- what: The last ingress entry that matches decides
+  scenario: ingress_filter
+  file: plugins/module_utils/netfilter/nftables/ingress_rules.py
+  old: "    for rule in rules:\n"
+  new: "    for rule in rules[::-1]:\n"
+- what: An ingress entry keeps other nodes out
+  scenario: ingress_filter
+  file: plugins/module_utils/netfilter/nftables/ingress_rules.py
+  old: 'f"{ip} saddr @{INGRESS_NODES} return"'
+  new: 'f"{ip} daddr @{INGRESS_NODES} udp dport 9 return"'
+- what: An ingress entry without an address also closes the ports of pods
+  scenario: ingress_filter
+  file: plugins/module_utils/netfilter/nftables/ingress_rules.py
+  old: 'else f"{ports} {_TO_NODE}"'
+  new: "else ports"
 - what: A floating IP with ports has all its ports open
   tests: tests/integration/write/floating_ip/test_mapping_keys.py
   test: test_the_address_works_in_both_directions_and_no_flush_opens_it

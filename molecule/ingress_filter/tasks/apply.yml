@@ -1,0 +1,13 @@
+---
+- name: Apply the filter
+  metal.nodenet.ingress_filter:
+    cluster: "{{ scenario_directory }}/../egress_nat/files/cluster.yml"
+    entries: "{{ ingress_entries }}"
+    refuse: "{{ ingress_refuse | default(omit) }}"
+    node_name: "{{ inventory_hostname }}"
+  register: applied
+
+- name: Check the reported status
+  ansible.builtin.include_tasks: "{{ shared_directory }}/tasks/check_changed.yml"
+  vars:
+    reported_changed: "{{ applied is changed }}"
