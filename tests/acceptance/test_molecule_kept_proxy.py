@@ -19,6 +19,7 @@ from support.samples.user_repository import write_files
 
 pytestmark = pytest.mark.timeout(1500)
 SMTP = {"external": "192.0.2.25", "endpoint": "mail/smtp-0"}
+OFFICE = "203.0.113.0/28"
 IMAP = {"external": "2001:db8::26", "endpoint": "mail/imap-0"}
 
 
@@ -29,6 +30,10 @@ def inventory(**variables):
 
 def floating_ip(external):
     return inventory(calico_nat_floating_ip_mappings=[{"external": external, "endpoint": "mail/smtp-0"}])
+
+
+def accept(folder, name):
+    git(folder, "commit", "--quiet", "--allow-empty", "--message=Open a port", f"--message=Accept-Loss: {name}")
 
 
 def junit_cases(folder, outcome="testcase"):
@@ -99,14 +104,27 @@ def test_an_inventory_with_only_entries_needs_no_export(molecule, tmp_path):
         "inventory.yml": {"nodes": {"hosts": {"node1": None, "node2": None}, "vars": {
             "calico_nat_floating_ip_mappings": [{**SMTP, "announce": True, "outgoing": True}],
             "node_egress": [{"from": "billing/*", "address": "192.0.2.5{{ inventory_hostname[-1] }}"}],
-            "node_expect": [{"from": "shop/web-0", "to": "pod/db/main-0:5432", "name": "database"}]}}}})
+            "node_expect": [{"from": "shop/web-0", "to": "pod/db/main-0:5432", "name": "database"}],
+            "node_ingress": [{"address": "192.0.2.25", "ports": [8080], "allow": [OFFICE]}],
+            "node_ingress__kubelet": [{"ports": [10250, "53/udp"], "allow": ["2001:db8:5::/48"]}]}}}})
     assert "WARNING" not in molecule("converge").partition("PLAY [")[2]
     output = molecule("verify")
     assert "because there is no export" in output and "the real node may lack: 192.0.2.52" in output
     passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
     for part in ("floating IP, tcp 192.0.2.25", "floating IP as the source", "node2: billing/*: source address",
-                 "expect:database"):
+                 "expect:database", "floating IP from a client that is kept out, tcp 192.0.2.25",
+                 "gets in as another node, udp 2001:2::11 53", "gets in as a pod, tcp 198.18.0.12 10250"):
         assert any(part in name for name in passed), part
+
+    git(tmp_path, "init", "--quiet")
+    commit(tmp_path)
+    path = tmp_path / "inventory.yml"
+    path.write_text(path.read_text().replace("2001:db8:5::/48", "2001:db8:4::/47"))
+    molecule("converge", succeeds=False, NODENET_BASE="HEAD")
+    review = (tmp_path / "molecule/nodenet/review.md").read_text()
+    assert "the edit lets in 2001:db8:4::/48" in review
+    accept(tmp_path, re.search(r"Accept-Loss: ([\w/]+)", review)[1])
+    molecule("converge", NODENET_BASE="HEAD~")
 
 
 def write_own_addresses(folder):
@@ -116,7 +134,11 @@ def write_own_addresses(folder):
                                          {**IMAP, "announce": True}],
         node_egress=[{"from": "billing/*", "to": ["198.51.100.10/32"], "address": "192.0.2.50"},
                      {"from": "10.244.0.0/16", "to": ["198.51.100.128/25"], "address": "keep"}],
-        node_expect=[{"from": "billing/*", "to": "198.51.100.10:443", "seen_as": "192.0.2.50"}]))
+        node_ingress=[{"ports": [30080], "allow": [OFFICE]},
+                      {"ports": ["30000-32767", "30000-32767/udp"], "allow": ["203.0.113.77"]},
+                      {"address": "198.51.100.64/27", "ports": [80], "allow": []}],
+        node_expect=[{"from": "billing/*", "to": "198.51.100.10:443", "seen_as": "192.0.2.50"},
+                     {"from": "203.0.113.77", "to": "default/web", "frontend": "node_port", "works": False}]))
 
 
 def test_own_addresses_pass_a_review_and_verify_and_fail_without_their_rules(molecule, tmp_path):
@@ -131,15 +153,18 @@ def test_own_addresses_pass_a_review_and_verify_and_fail_without_their_rules(mol
         molecule(step, NODENET_BASE="HEAD")
     assert "The review has found no loss" in (tmp_path / "molecule/nodenet/review.md").read_text()
     passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
-    own = {name for name in passed if re.search("source address|floating IP|expectation", name)}
+    own = {name for name in passed if re.search("source address|floating IP|expectation|kept out", name)}
     for part in ("billing/*: source address of 10.244.1.9", "kept source address", "as the source", "closed port",
-                 "floating IP, tcp 192.0.2.25 587", "udp 2001:db8::26 8080", "expectation, tcp 198.51.100.10 443"):
+                 "floating IP, tcp 192.0.2.25 587", "udp 2001:db8::26 8080", "expectation, tcp 198.51.100.10 443",
+                 "is kept out by an earlier entry, tcp 192.0.2.11 30080", "is kept out, udp 192.0.2.12 32767",
+                 "load-balancer IP from a client that is kept out", "expectation, tcp 192.0.2.11 30080"):
         assert any(part in name for name in own), part
 
     # The playbook's variables beat those of the inventory, from which the checks come.
     write_files(tmp_path, {
         "site.yml": [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], "vars": {
-            "node_egress": [], "calico_nat_floating_ip_mappings": [{**SMTP, "announce": True}, IMAP]}}],
+            "node_egress": [], "node_ingress": [],
+            "calico_nat_floating_ip_mappings": [{**SMTP, "announce": True}, IMAP]}}],
         "molecule/nodenet/config/settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json",
                                                  "playbook": "site.yml"}})
     molecule("converge")
@@ -156,16 +181,25 @@ def test_tasks_are_tested_by_what_loops_facts_and_includes_give_them(molecule, t
         "site.yml": [{"hosts": "nodes", "tasks": [{"include_tasks": "{{ ansible_facts.system | lower }}.yml"}]}],
         "linux.yml": [{"metal.nodenet.floating_ip": {"mappings": [mapping]}, "loop": [1, 2]},
                       {"metal.nodenet.service_loop_block": {"cidrs": ["203.0.113.128/25"]},
-                       "when": "ansible_facts.hostname == 'node1'"}],
+                       "when": "ansible_facts.hostname == 'node1'"},
+                      {"metal.nodenet.ingress_filter": {"entries": [{"ports": [30080], "allow": "{{ office }}"}],
+                                                        "refuse": []}}],
+        "group_vars/nodes.yml": {"office": [OFFICE]},
         "firewall.yml": [{"hosts": "nodes", "roles": ["wall"]}], "roles/wall/tasks/main.yml": [{"ping": None}]})
     git(tmp_path, "init", "--quiet")
     commit(tmp_path)
     write_files(tmp_path, {"firewall.yml": [{"hosts": "all", "roles": ["wall"]}],
-                           "roles/wall/tasks/main.yml": [{"fail": None}]})
-    molecule("converge", NODENET_BASE="HEAD")
-    assert "rules from the export stand in: node1, node2" in molecule("verify", NODENET_BASE="HEAD")
+                           "roles/wall/tasks/main.yml": [{"fail": None}],
+                           "group_vars/nodes.yml": {"office": [OFFICE, "203.0.113.77"]}})
+    molecule("converge", succeeds=False, NODENET_BASE="HEAD")
+    assert "Accept-Loss: 30080/tcp" in (tmp_path / "molecule/nodenet/review.md").read_text()
+    accept(tmp_path, "30080/tcp")
+    molecule("converge", NODENET_BASE="HEAD~")
+    assert "rules from the export stand in: node1, node2" in molecule("verify", NODENET_BASE="HEAD~")
     passed = junit_cases(tmp_path) - junit_cases(tmp_path, "skipped")
     assert {f"node2: 192.0.2.{last}: floating IP, tcp 192.0.2.{last} 25" for last in (41, 42)} <= passed
     assert {name.partition(":")[0] for name in passed if "blocked range" in name} == {"node1"}
+    assert {"node1: ingress 30080: is kept out, tcp 192.0.2.11 30080",
+            "node1: default/web: node port, tcp 192.0.2.11 30080"} <= passed
     assert "these parts of the change: firewall.yml, the role wall." in (
         tmp_path / "molecule/nodenet/review.md").read_text().replace("`", "")
