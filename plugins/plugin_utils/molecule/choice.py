@@ -171,7 +171,9 @@ def _comparable(export: Export, node: Node) -> dict[str, str]:
 
 def _containing(value_text: str, places: Sequence[Sequence[str]]) -> str:
     """Return which networks in a value have the addresses of a node, and which have those of its pods."""
-    return " ".join(f"{position}:{network}" for network in valid_networks(_networks(value_text))
+    # Ingress entries often share one long list.
+    networks = valid_networks(list(dict.fromkeys(_networks(value_text))))
+    return " ".join(f"{position}:{network}" for network in networks
                     for position, own in enumerate(places) if any(is_within(text, [network]) for text in own))
 
 

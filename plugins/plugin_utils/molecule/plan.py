@@ -199,9 +199,16 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
     for own in tested:
         own.place_clients(network)
     _add_services(export, [own.node for own in tested], with_stand_in, network, checks, pools)
+    _add_of_hosts(export, nodes, list(zip(tested, calico)), with_stand_in, network, checks)
+    return network
+
+
+def _add_of_hosts(export: Export, nodes: Sequence[Node], tested: Sequence[tuple[NodeExpectations, CalicoChecks]],
+                  with_stand_in: Sequence[Node], network: Network, checks: Checks) -> None:
+    """Add the checks of the entries and expectations of each host."""
     without_checks = []
-    ingress = [IngressChecks(export, own.node, nodes, network, checks) for own in tested]
-    for own, calico_checks, ingress_checks in zip(tested, calico, ingress):
+    ingress = [IngressChecks(export, own.node, nodes, network, checks) for own, _calico_checks in tested]
+    for (own, calico_checks), ingress_checks in zip(tested, ingress):
         # The checks of Services alone would only test the stand-in.
         first = len(checks.all) if own.node in with_stand_in else 0
         calico_checks.add(network, checks)
@@ -213,7 +220,6 @@ def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpe
     for ingress_checks in ingress:
         ingress_checks.adapt_other_checks()
     _leave_out(without_checks, len(without_checks) < len(tested), checks)
-    return network
 
 
 def _show_pods(export: Export, nodes: Sequence[Node], earlier: Mapping[str, EarlierNode], network: Network) -> None:
