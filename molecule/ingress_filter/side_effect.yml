@@ -23,8 +23,6 @@
 
     - name: Apply
       ansible.builtin.import_tasks: tasks/apply.yml
-      vars:
-        ingress_refuse: []
 
 - name: Test the changed clients
   ansible.builtin.import_playbook: ../shared/test_traffic.yml

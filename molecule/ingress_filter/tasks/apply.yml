@@ -3,7 +3,8 @@
   metal.nodenet.ingress_filter:
     cluster: "{{ scenario_directory }}/../egress_nat/files/cluster.yml"
     entries: "{{ ingress_entries }}"
-    refuse: "{{ ingress_refuse | default(omit) }}"
+    # Converge must also work on containers that have other rules, such as those of a mutation.
+    refuse: []
     node_name: "{{ inventory_hostname }}"
   register: applied
 
