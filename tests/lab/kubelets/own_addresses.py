@@ -75,8 +75,9 @@ class OwnAddresses(Cluster):
 
     def __init__(self, folder: Path, cleanup: ExitStack) -> None:
         super().__init__(folder, cleanup, dual_stack=True, ip_masq=[1])
-        ranges = map(PodRanges, _POD_NETWORKS, self.pod_cidrs[2])
-        Flannel(self.network.hosts["node2"], folder, dict(zip(("ipv4", "ipv6"), ranges, strict=True))).start()
+        ranges = dict(zip(("ipv4", "ipv6"), map(PodRanges, _POD_NETWORKS, self.pod_cidrs[2]), strict=True))
+        self.flannel = Flannel(self.network.hosts["node2"], folder, ranges)
+        self.flannel.start()
         self.outside = cleanup.enter_context(node())
         self._connect_outside()
         self._serve(cleanup)
