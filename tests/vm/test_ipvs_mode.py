@@ -14,7 +14,12 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack, state_in
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.ipvs import forwarding_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
-from ansible_collections.metal.nodenet.plugins.modules import ipvs_cleanup, nftables_readiness, node_audit
+from ansible_collections.metal.nodenet.plugins.modules import (
+    ingress_filter,
+    ipvs_cleanup,
+    nftables_readiness,
+    node_audit,
+)
 from live.binaries import KUBERNETES
 from live.kube_proxy import Proxy, kube_proxy
 from support.drivers.audits import alarms, audit_live
@@ -169,6 +174,37 @@ def test_each_finding_about_the_switch_to_nftables_mode(cluster):
         assert one.exec("ipset", "save") == ""
         assert cluster.connect(OUTSIDE, FOREIGN, 6443)
         assert not audit_live(one, cluster.items)["changed"]
+
+
+def test_the_ingress_filter_comes_before_ipvs(cluster):
+    remote, *_others, local = cluster.wired.services
+    strangers = [f"{network}98" for network in ("192.0.2.", "2001:db8::")]
+    stranger = OUTSIDE._replace(name="stranger", addresses=tuple(strangers))
+    cluster.wired.hosts[stranger] = outside = cluster.wired.hosts[OUTSIDE]
+    for address in strangers:
+        outside.ip("addr", "add", address, "dev", "eth0", "nodad")
+    node_ports = [(address, one.node_port) for address in NODE for one in (remote, local)]
+    cluster_ips = [(address, 80) for address in remote.addresses]
+    entries = [{"ports": ["30000-32767", "30000-32767/udp"], "allow": list(OUTSIDE.addresses)},
+               {"ports": [80, "80/udp"], "allow": []}]
+
+    def check(peer, frontends, works):
+        for frontend, protocol in itertools.product(frontends, ("tcp", "udp")):
+            assert bool(cluster.connect(peer, *frontend, works, protocol)) == works, (peer.name, frontend, protocol)
+
+    with cluster.proxy("ipvs"):
+        check(stranger, node_ports + cluster_ips, True)
+        written = cluster.module(module=ingress_filter, entries=entries)
+        assert written["changed"] and not written.get("failed") and not written["warnings"], written
+        check(stranger, node_ports, False)
+        check(OUTSIDE, node_ports, True)
+        # kube-ipvs0 has the addresses of Services, so an entry without an address also covers these.
+        check(OUTSIDE, cluster_ips, False)
+        for peer in (POD, BRIDGED[0], NODE2, HOST):
+            check(peer, node_ports + cluster_ips, True)
+        assert not cluster.module(module=ingress_filter, entries=entries)["changed"]
+        # This audit has only the Services, and must not take the filter for an outage.
+        assert list(alarms(audit_live(cluster.node, cluster.items))) == ["own-rules-not-compared"]
 
 
 def test_a_loss_gets_its_cause(tmp_path):
