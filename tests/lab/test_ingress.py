@@ -11,6 +11,7 @@ from __future__ import annotations
 import json
 import re
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
@@ -87,14 +88,17 @@ def seconds_until_closed(cluster, number, command):
     """Run nft on a node. Return the time until the kubelet's port, which needs no rule to work, is closed again."""
     frontends = cluster.frontends(KUBELET, numbers=[number])
 
-    def start_of_dropped_attempts():
-        attempt = time.monotonic()
-        return not any(connects(cluster.outside, PARTNER, frontend, 0.5) for frontend in frontends) and attempt
+    def time_of_first_drop(frontend):
+        def dropped_at():
+            attempt = time.monotonic()
+            return not connects(cluster.outside, PARTNER, frontend, 0.5) and attempt
+
+        return wait_until(dropped_at, f"{frontend} is closed", 30)
 
     start = time.monotonic()
     cluster.network.hosts[f"node{number}"].exec("nft", command)
-    # The first dropped attempt delays that of the other family.
-    seconds = wait_until(start_of_dropped_attempts, "the port is closed", 30) - start
+    with ThreadPoolExecutor(len(frontends)) as pool:
+        seconds = max(pool.map(time_of_first_drop, frontends)) - start
     print(f"node{number}, {cluster.mode} mode, nft {command}: closed after {seconds:.2f} seconds")
     assert reached(cluster.outside, OFFICE, frontends) == frontends
     return seconds
