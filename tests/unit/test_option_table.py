@@ -58,4 +58,4 @@ def test_the_parameters_that_releases_have_stored_survive_the_conversion():
         assert Configuration.of(stored.module, options, ()).params == stored.params, path
         modules.add(stored.module)
     # No release has this module yet.
-    assert modules == set(MODULES)
+    assert modules == set(MODULES) - {"ingress_filter"}

@@ -21,7 +21,7 @@ from ..netfilter.errors import NetfilterError
 from ..reconcile.owner import is_followed_node
 from ..runtime_files import FOLLOW_PODS, POD_UNIT, PODS_STATUS, is_running, read_runtime_file, write_runtime_file
 from ..state_dir import LOG, StateDir
-from .node_agent import install
+from .node_agent import install, is_installed
 
 #: Only the program gets SIGTERM, so that a command that writes rules can finish. A tool that hangs is ended first.
 #: The weight lets it overtake the container runtime on a busy node.
@@ -45,21 +45,26 @@ def follow_pods_if_needed(path: str, warn: Callable[[str], None]) -> None:
         return
     if not is_needed:
         _wait(lambda: not is_running(FOLLOW_PODS) or is_unfinished(state_dir), _END_TIME)
-    elif not is_running(FOLLOW_PODS):
-        try:
+        return
+    try:
+        _install_own_code(state_dir)
+        if not is_running(FOLLOW_PODS) and reads_current_formats(agent_path(state_dir)):
             _start(state_dir)
-        except NetfilterError as error:
-            warn(f"the entries do not follow their pods, and a flush is not undone, except by healing: {error}")
+    except NetfilterError as error:
+        warn(f"the entries do not follow their pods, and a flush is not undone, except by healing: {error}")
+
+
+def _install_own_code(state_dir: StateDir) -> None:
+    """A service with other code could bring back other rules. One that runs restarts itself."""
+    # Code that does not run from its archive has no agent to install.
+    sha256 = getattr(__spec__.loader, "sha256", "")
+    if sha256 and not is_installed(state_dir, sha256):
+        with locked(state_dir, "module node_agent"):
+            install(state_dir, None, sha256)
 
 
 def _start(state_dir: StateDir) -> None:
     agent = agent_path(state_dir)
-    if not reads_current_formats(agent):
-        if not hasattr(__spec__.loader, "sha256"):
-            # Code that does not run from its archive has no agent to install.
-            return
-        with locked(state_dir, "module node_agent"):
-            install(state_dir, None, __spec__.loader.sha256)  # type: ignore[union-attr]
     write_runtime_file(PODS_STATUS, {})
     try:
         start_service(state_dir, POD_UNIT, _PROPERTIES, [agent, "--state-dir", state_dir.path, "follow", "--pods"])

@@ -5,11 +5,17 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
+import zipfile
 from contextlib import ExitStack
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.modules import ingress_filter
+from support.harness.agent import Agent
 from support.harness.fleet import Fleet
+from support.harness.playbooks import run_plays
+from support.harness.waiting import wait_until
 from support.networks.addressed_node import cluster_node
 from support.networks.own_pods import FLOATING_IP, MAPPING, PORT, ROUTER, own_pods
 from support.networks.remote_node import SSH_PORT, running_controller, start_sshd
@@ -78,6 +84,21 @@ def test_the_review_of_a_new_node_names_the_nodes_to_write(site, tmp_path, has_e
         assert "node1 must be written before it can join" in fleet.run("site.yml").ok().flat
         site.nodes[2].connect("192.0.2.11", PORT).close()
     assert not fleet.run("site.yml").ok().changed()
+
+
+def test_a_task_replaces_a_service_that_has_other_code(site, tmp_path):
+    agent = Agent(site.nodes[1], tmp_path)
+    with zipfile.ZipFile(agent.sent, "a") as archive:
+        archive.comment = b"another version"
+    own_version, agent.sha256 = agent.sha256, hashlib.sha256(agent.sent.read_bytes()).hexdigest()
+    options = {"entries": [CLOSED], "state_dir": str(agent.folder)}
+    assert agent.install()["changed"] and agent.node.module(module=ingress_filter, **options)["changed"]
+    assert agent.node.pod_followers()
+    run_plays(tmp_path, [{"hosts": "nodes", "tasks": [{"metal.nodenet.ingress_filter": options}]}],
+              {"node1": agent.node}).ok()
+    assert (agent.folder / "agent/nodenet.pyz").resolve().stem == own_version
+    agent.node.exec("nft", "delete table ip nodenet")
+    wait_until(lambda: "nodenet" in agent.node.exec("nft", "list", "tables", "ip"), "the rules are back", 30)
 
 
 def test_no_name_accepts_a_lockout_over_ssh(tmp_path):
