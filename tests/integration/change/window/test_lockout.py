@@ -164,7 +164,8 @@ def test_the_port_of_ansible_counts_before_a_redirect(host, source, port, is_ref
     with host.connect(ADDRESSES[0], 2222) as session:
         if source == "session":
             ends = session.getsockname(), (ADDRESSES[0], 22)
-            monkeypatch.setattr(lockout, "_ssh_server", lambda: lockout._before_translation(*ends))
+            monkeypatch.setattr(lockout, "ssh_session", lambda: lockout.SshSession(
+                ends[0][0], ends[1][0], lockout._before_translation(*ends)))
         result = host.module(keep_reachable={"host": ADDRESSES[0], "port": 2222 if source == "inventory" else 22},
                              **inline(git(ADDRESSES[0], "10.244.1.10", port=port)))
     assert ("takes over port 2222" in result.get("msg", ""), result["changed"]) == (is_refused, not is_refused)
