@@ -10,6 +10,8 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from support.drivers.calico import rules
+from support.generators.ingress_lists import Connection, FilterEntry
+from support.networks.cni_clients import THIRD_NODE, keeping_out
 from support.networks.cni_exceptions import ChainException
 from support.networks.cni_inventory import PORTS, Entry, FloatingEntry, Inventory, SourceEntry
 from support.networks.cni_node import ADDRESSES, FIRST_POD, HOST_PORT, NODE_PORT, SECOND_LINK, Delivery, Request
@@ -53,6 +55,7 @@ class Situation:
     inventory: Inventory
     has_firewall: bool
     exception: ChainException | None
+    ingress: tuple[FilterEntry, ...] = ()
     #: Whether the table nat has the rules of these programs.
     has_services: bool = False
     has_host_port: bool = False
@@ -81,7 +84,10 @@ class Situation:
                    for cidr, family in inventory.blocked for key in [("blocked_range", cidr, family)]
                    for sender in ("client", *pods)]
         wishes += [wish for family in ADDRESSES for wish in self._of_other_programs(family)]
-        return wishes + [self._of_flow(flow) for flow in self.flows]
+        wishes = [filtered for wish in wishes for filtered in self._with_ingress(wish)]
+        # An ingress entry leaves a flow alone as long as the node tracks it.
+        return wishes + [wish for wish in map(self._of_flow, self.flows)
+                         if not (wish.receiver and self._is_kept_out(wish.request))]
 
     def exception_wish(self) -> Wish | None:
         """Return what the exception asks for, unless the inventory overrules it."""
@@ -221,6 +227,24 @@ class Situation:
 
     # --- connections to pods ---
 
+    def _is_kept_out(self, request: Request) -> bool:
+        if request.sender not in ("client", "router"):
+            return False
+        source = request.source or ADDRESSES[_family(request.address)].client
+        return bool(keeping_out(self.ingress, Connection(source, request.address, request.port, "udp")))
+
+    def _with_ingress(self, wish: Wish) -> Iterator[Wish]:
+        """If a client is kept out, a Node must get what the client would have got."""
+        request = wish.request
+        if not (wish.receiver and self._is_kept_out(request)):
+            yield wish
+            return
+        yield Wish(None, request, None)
+        own = ADDRESSES[_family(request.address)]
+        if request.sender == "client":
+            sources = tuple(THIRD_NODE[_family(source)] if source == own.client else source for source in wish.sources)
+            yield replace(wish, request=request._replace(source=THIRD_NODE[_family(request.address)]), sources=sources)
+
     def _outside_client(self, mapping: FloatingEntry) -> str:
         """A strict ``rp_filter`` says that a second link is only for the hosts behind it."""
         if mapping.network.link == "eth1" and self.site.is_strict:
@@ -245,8 +269,10 @@ class Situation:
                 yield wish(request._replace(port=OTHER_PORT))
 
     def _of_other_programs(self, family: str) -> list[Wish]:
-        """Return the connections that kube-proxy and portmap translate, with the source that these give them."""
-        own, wishes = ADDRESSES[family], []
+        """Return the connections to a program of the node, and those that kube-proxy and portmap translate."""
+        own = ADDRESSES[family]
+        wishes = [Wish(None, Request(sender, own.node, OTHER_PORT), "node", needs_reply=False)
+                  for sender in ("client", "node", FIRST_POD)]
         if self.has_services:
             wishes += [Wish(None, Request(sender, own.node, NODE_PORT), "router", (own.node,))
                        for sender in ("client", FIRST_POD)]

@@ -7,6 +7,8 @@ A round draws the CNI, the backend, a firewall, a second link, an exception in t
 starts kube-proxy, the CNI, pods and the collection in any order, and continues with restarts, new pods, flushes,
 failing links, healing, edits and runs. UDP flows begin after each step, and go on to the end. Each run must leave the
 rules that its review has traced. A failure prints these steps.
+
+The ingress entries have their own random numbers, and are also edited between those steps.
 """
 
 from __future__ import annotations
@@ -28,33 +30,40 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.record
     NodeEffects,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import neighbour_discovery
+from ansible_collections.metal.nodenet.plugins.modules import ingress_filter
 from fuzz.budget import sample_size
 from support.drivers.calico import foreign_parts, rules
 from support.drivers.planning import MODULES
-from support.drivers.traced_reviews import audited_findings, review, rules_on, write
+from support.drivers.traced_reviews import Rules, audited_findings, review, rules_on, write
+from support.generators.ingress_lists import edited
 from support.harness.agent import Agent
 from support.harness.node import Result
 from support.networks.cni_checks import check_named, check_packets, entry_of, which_are_met
+from support.networks.cni_clients import CLIENT_NETWORKS, FilteredSite, draw_entries, draw_entry
 from support.networks.cni_exceptions import EXCEPTIONS
+from support.networks.cni_ingress import INGRESS, IngressChecks
 from support.networks.cni_inventory import PASSING_NUMBERS, PASSING_PODS, Inventory
 from support.networks.cni_node import ADDRESSES, FIRST_NUMBER, FIRST_POD
-from support.networks.cni_site import MAIL_NUMBER, MAIL_POD, PARTNERS, CniSite
+from support.networks.cni_site import MAIL_NUMBER, MAIL_POD, PARTNERS
 from support.networks.cni_wishes import IN_NFTABLES, Situation, Wish
 from support.networks.cnis import CNIS
 
 pytestmark = [pytest.mark.seeded, pytest.mark.slow, pytest.mark.ci]
 
-_STEPS = 6
+_STEPS, _INGRESS_EDITS = 6, 2
+_MODULES = {**MODULES, INGRESS: ingress_filter}
 
 
 @dataclass
 class Round:
     """One history. Its expectations come from the inventory, the other programs' steps and packets."""
 
-    site: CniSite
+    site: FilteredSite
     situation: Situation
     agent: Agent
     chance: random.Random
+    ingress_chance: random.Random
+    ingress: IngressChecks
     #: Whether writes can start ``nodenet-pods``. Otherwise healing does its work.
     has_service: bool
     has_route_localnet: bool
@@ -76,7 +85,10 @@ class Round:
             self.start_cni, self.start_cni, self.start_kube_proxy, self.add_pod, self.replace_pod, self.replace_pod,
             self.start_first_pod, self.flush, self.flush, self.flush, self.flap, self.change_mac, self.heal, self.heal,
             self.heal, self.edit, self.edit, self.run]
-        for number, step in enumerate((*starts, *self.chance.choices(events, k=_STEPS), self.run), 1):
+        steps = self.chance.choices(events, k=_STEPS)
+        for _edit in range(_INGRESS_EDITS):
+            steps.insert(self.ingress_chance.randint(0, len(steps)), self.edit_ingress)
+        for number, step in enumerate((*starts, *steps, self.run), 1):
             print(f"step {number}:", step.__name__)
             step()
             if self.is_written and FIRST_POD in self.site.cni.pods and step not in (self.run, self.edit, self.heal):
@@ -170,6 +182,9 @@ class Round:
         print(" ", table)
         self.site.flush(table)
         self.is_written = False
+        self.ingress.may_be_flushed |= table == "all"
+        if table == "all" and self.has_service and self.ingress.entries:
+            self.ingress.check_packets(waits_for_service=True)
         if table != "nat":
             self._load_firewall()
         if table != "filter":
@@ -199,8 +214,33 @@ class Round:
 
     def edit(self) -> None:
         self.situation.inventory, self.is_written = Inventory.draw(self.chance, self.site.links), False
-        _print(self.situation.inventory)
+        self.situation.ingress = draw_entries(self.ingress_chance)
+        _print(self.situation)
         self.run()
+
+    def edit_ingress(self) -> None:
+        """Run only that module. Its own task must refuse exactly the edits that open a port or remove an entry."""
+        def look() -> Result:
+            return review(node, {INGRESS: options}, self.agent.folder.parent)[0]
+
+        def write_task() -> None:
+            results.append(node.module(False, ingress_filter, default_refusal={}, **options))
+            if results[0].get("failed"):
+                self.ingress.check_unchanged()
+                self._task(INGRESS, options)
+
+        situation, node, results = self.situation, self.site.node, list[Result]()
+        situation.ingress = edited(self.ingress_chance, situation.ingress, draw_entry, CLIENT_NETWORKS)
+        print(" ", *(entry.options() for entry in situation.ingress), sep="\n   ")
+        options = self._ingress_options()
+        with self._alone():
+            opened = self.ingress.check_run(situation.ingress, look, write_task)
+        assert bool(results[0].get("failed")) == bool(opened), results[0].get("msg")
+
+    def _ingress_options(self) -> dict[str, Any]:
+        return {"entries": [entry.options() for entry in self.situation.ingress], "cluster": str(self.site.cluster),
+                "node_name": "node1", "pod_networks": [own.pool for own in ADDRESSES.values()],
+                "backend": self.site.node.backend, **self.agent.options}
 
     def run(self) -> None:
         if self.situation.inventory.needs_service:
@@ -211,14 +251,24 @@ class Round:
         tasks = {name: {**arguments, **self.agent.options, "backend": node.backend,
                         **({} if name == "egress_nat" else {"insert_mode": inventory.insert_mode})}
                  for name, arguments in lists.items()}
+        tasks = {INGRESS: self._ingress_options(), **tasks}
+        look, traced, first = Result(), Rules(), list[Result]()
+
+        def review_all() -> Result:
+            nonlocal look, traced
+            look, traced = review(node, tasks, self.agent.folder.parent)
+            return look
+
+        def write_all() -> None:
+            if self.chance.random() < 0.3:
+                first.extend(self._task(name, options) for name, options in tasks.items() if lists.get(name, True))
+            else:
+                first.extend(write(node, tasks)["step_results"].values())
+
         with self._alone():
             met_before = which_are_met(self.site, wishes)
-            look, traced = review(node, tasks, self.agent.folder.parent)
+            self.ingress.check_run(self.situation.ingress, review_all, write_all)
             self.reviewed = list(NodeEffects.from_text(look["outlook"][EFFECTS]).entries)
-            if self.chance.random() < 0.3:
-                first = [self._task(name, options) for name, options in tasks.items() if lists[name]]
-            else:
-                first = list(write(node, tasks)["step_results"].values())
             assert rules_on(node) == traced, "the review has traced other rules"
             assert bool(_diffs(look["step_results"].values())) == bool(_diffs(first))
             second = write(node, tasks)
@@ -240,6 +290,7 @@ class Round:
             self.agent.ok("heal")
             healed = self.site.node.saves()
             check_packets(self.situation, wishes)
+            self.ingress.check_packets()
             self.agent.ok("heal")
             assert self.site.node.saves() == healed, "the second healing has changed something"
         self.is_written = True
@@ -250,7 +301,7 @@ class Round:
                     [address for finding in findings if finding["code"] == "floating-ip-unreachable"
                      for address in finding["subject"]])
         working = {effect.entry for effect in self.reviewed
-                   if effect.state == "in_effect" and effect.kind in ("floating_ip", "egress")}
+                   if effect.state == "in_effect" and effect.kind in ("floating_ip", "egress", "ingress")}
         alarms = [finding for finding in findings if finding["severity"] != "note"]
         assert not [alarm for alarm in alarms if working.intersection(alarm["subject"])]
 
@@ -265,7 +316,8 @@ class Round:
                 with locked(self.agent.state, None):
                     stack.callback(_signal, services, signal.SIGCONT)
                     # A write would wait for the end of a service that it no longer needs.
-                    _signal(services, signal.SIGSTOP if self.situation.inventory.needs_service else signal.SIGKILL)
+                    is_needed = self.situation.inventory.needs_service or self.situation.ingress
+                    _signal(services, signal.SIGSTOP if is_needed else signal.SIGKILL)
             foreign, exception = self._foreign_rules(), self.situation.exception_wish()
             kept: list[Wish] = [exception] if exception and all(which_are_met(self.site, [exception])) else []
             yield
@@ -277,7 +329,8 @@ class Round:
                 for family, lines in foreign_parts(self.site.node).items()}
 
     def _task(self, name: str, options: dict[str, Any]) -> Result:
-        result = self.site.node.module(False, MODULES[name], **options)
+        accepting = {"refuse": []} if name == INGRESS else {}
+        result = self.site.node.module(False, _MODULES[name], **options, **accepting)
         assert not result.get("failed"), result["msg"]
         return result
 
@@ -288,9 +341,10 @@ def _signal(processes: Iterable[int], number: int) -> None:
             os.kill(process, number)
 
 
-def _print(inventory: Inventory) -> None:
+def _print(situation: Situation) -> None:
+    inventory = situation.inventory
     print(" ", replace(inventory, mappings=(), egress=()),
-          *(entry.options() for entry in (*inventory.mappings, *inventory.egress)), sep="\n   ")
+          *(entry.options() for entry in (*inventory.mappings, *inventory.egress, *situation.ingress)), sep="\n   ")
 
 
 def _diffs(results: Iterable[Result]) -> list[Any]:
@@ -301,7 +355,7 @@ def _diffs(results: Iterable[Result]) -> list[Any]:
 def test_packets_agree_with_the_state_of_each_entry(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
     # No other machine holds an address here, so a run need not wait long for its answer.
     monkeypatch.setattr(neighbour_discovery, "_ROUND_SECONDS", 0.01)
-    chance = random.Random(seed)
+    chance, ingress_chance = random.Random(seed), random.Random(f"ingress {seed}")
     # Twelve rounds in a row have each CNI on each backend.
     cni, backend = list(CNIS)[seed % len(CNIS)], ("nft", "legacy")[(seed + seed // len(CNIS)) % 2]
     exception = "" if cni in IN_NFTABLES else chance.choice(["", "", *EXCEPTIONS])
@@ -309,11 +363,13 @@ def test_packets_agree_with_the_state_of_each_entry(tmp_path: Path, monkeypatch:
     has_firewall, has_service, has_route_localnet = (chance.random() < share for share in (0.25, 0.4, 0.5))
     print(cni, backend, f"{has_firewall=} {second_link=} {exception=} {has_service=} {has_route_localnet=}")
     with ExitStack() as stack:
-        site = CniSite(stack, tmp_path, cni, backend, second_link)
-        situation = Situation(site, Inventory.draw(chance, site.links), has_firewall, EXCEPTIONS.get(exception))
-        _print(situation.inventory)
+        site = FilteredSite(stack, tmp_path, cni, backend, second_link)
+        situation = Situation(site, Inventory.draw(chance, site.links), has_firewall, EXCEPTIONS.get(exception),
+                              draw_entries(ingress_chance))
+        _print(situation)
         try:
-            Round(site, situation, Agent(site.node, tmp_path), chance, has_service, has_route_localnet).play()
+            Round(site, situation, Agent(site.node, tmp_path), chance, ingress_chance,
+                  IngressChecks(site, ingress_chance), has_service, has_route_localnet).play()
         except AssertionError:
             for family in ADDRESSES:
                 print(family, *rules(site.node, "nat", "POSTROUTING", family=family),
