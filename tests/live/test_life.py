@@ -14,12 +14,16 @@ from live.life.life import Life, shortened
 from live.life.steps import parse
 from live.life.world import commands_in
 
-STEPS = """
-begin way=guarded 'followed=["node2"]' addresses=some localnet=true
+#: The edit lets one more client in at a node port, and closes the load balancers to one that has connections.
+FIRST = [{"ports": [30020], "allow": ["198.18.0.0/15"]}, {"ports": ["30000-32767"], "allow": ["::/0"]}]
+SECOND = [{"ports": [30020], "allow": ["198.18.0.0/15", "2001:db8:8::/48"]}, FIRST[1],
+          {"address": "198.51.100.128/25", "ports": [80], "allow": ["198.19.0.10"]}]
+STEPS = f"""
+begin way=guarded 'followed=["node2"]' addresses=some localnet=true 'ingress={json.dumps(FIRST)}'
 reschedule host=node2 pod=mail reuse=true
 flap host=node2
 cut_off host=node1
-edit 'node_ports=["192.0.2.0/24","2001:db8:1::/64"]'
+edit 'node_ports=["192.0.2.0/24","2001:db8:1::/64"]' 'ingress={json.dumps(SECOND)}' in_use=true
 review way=role two_plays=true
 other_controller
 write way=apply pin=true accept=printed export=old fault=probe_fails victim=node3 pods=during
@@ -45,7 +49,8 @@ def test_a_short_life(tmp_path):
         raise
     finally:
         print(log := (tmp_path / "steps").read_text())
-    assert all(life.counts[f"write was {outcome}"] for outcome in ("failed", "written", "refused"))
+    for kind in ("write", "ingress edit with a harm"):
+        assert all(life.counts[f"{kind} was {outcome}"] for outcome in ("failed", "written", "refused"))
     assert list(map(str, parse(log))) == list(map(str, life.steps)) and len(life.steps) == 18
 
 

@@ -113,6 +113,8 @@ class Events:
         node.rules, node.is_flushed = Rules(), node.stored != Rules()
         if node.follower == "running":
             node.restore()
+        elif not node.follower:
+            node.rules = Rules(ingress=node.stored.ingress)
 
     def heal(self, host):
         self._machines[host].system.exec("systemctl", "start", "nodenet-heal.service")

@@ -95,17 +95,19 @@ class Life:
         world.check()
 
     def begin(self, mode="iptables", dataplane="iptables", current_endpoints=False, upgrade=False, absent=(),
-              followed=(), proxied=(), kept=(), way="apply", addresses="", localnet=False):
+              followed=(), proxied=(), kept=(), way="apply", addresses="", localnet=False, ingress=None):
         """Give the nodes their first rules and followers.
 
         ``upgrade``: with the previous release. ``proxied``: these nodes get their rules from kube-proxy instead.
         ``kept``: these keep kube-proxy, and the first write stores its options beside it.
-        ``addresses``: as in ``Settings``. ``localnet``: the nodes have the sysctl that kube-proxy sets by default.
+        ``addresses``, ``ingress``: as in ``Settings``.
+        ``localnet``: the nodes have the sysctl that kube-proxy sets by default.
         """
         world, model = self._world, self._world.model
         model.settings.is_switched = mode == "nftables"
         world.controller.variables.update(calico_nat_dataplane=dataplane, nodenet_current_endpoints=current_endpoints)
-        model.settings.addresses = "" if upgrade else addresses
+        if not upgrade:
+            model.settings.assign({"addresses": addresses, "ingress": ingress})
         for machine in world.machines.values():
             machine.network.exec("sysctl", "-qw", f"net.ipv4.conf.all.route_localnet={localnet:d}")
         for host in absent:
@@ -122,7 +124,8 @@ class Life:
             world.run("metal.nodenet.follow", f"--limit={','.join(followed)}").ok()
         for host in followed:
             model.nodes[host].follower, model.nodes[host].is_old = "running", upgrade
-        world.controller.commit, model.settings.addresses = self._commit, addresses
+        world.controller.commit = self._commit
+        model.settings.assign({"addresses": addresses, "ingress": ingress})
 
 
 def live(commit, steps, seed=None):

@@ -16,7 +16,8 @@ from support.networks.window_network import ALL_NODES, ALL_PODS
 LIMITS = [["198.51.100.0/25"], BALANCER_RANGES[:1], BALANCER_RANGES]
 #: The variables that can turn null.
 NULLABLE = {"allowed": "kube_nat_allowed_external_ips", "node_ports": "kube_nat_nodeport_addresses",
-            "floating": "calico_nat_floating_ip_mappings", "ranges": "calico_nat_service_loop_block_cidrs"}
+            "floating": "calico_nat_floating_ip_mappings", "ranges": "calico_nat_service_loop_block_cidrs",
+            "ingress": "node_ingress"}
 
 
 @dataclass
@@ -29,6 +30,10 @@ class Settings(Inventory):
     allowed: list = field(default_factory=LIMITS[0].copy)
     #: The ports of the floating IPs in ``entries.py``: ``all`` or ``some``. Empty if the inventory has no such entries.
     addresses: str = ""
+    #: The value of ``node_ingress``. None if the inventory lacks it, as for the previous release.
+    ingress: list | None = None
+    #: Whether the clients that an edit of it keeps out have tracked connections.
+    in_use: bool = False
 
     def __post_init__(self):
         self.services["shop"]["local"] = True
@@ -48,6 +53,7 @@ class Settings(Inventory):
                 "calico_nat_floating_ip_mappings": [*options["floating_ip"]["mappings"],
                                                     *entries.mappings(self.addresses, endpoint)],
                 **({"node_egress": entries.egress_entries(host)} if self.addresses else {}),
+                **({} if self.ingress is None else {"node_ingress": self.ingress, "node_pod_networks": POOLS}),
                 "calico_nat_service_loop_block_cidrs": sorted(self.ranges),
                 "calico_nat_service_loop_block_action": self.action}
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from live.life.address_events import MOVE_FAULTS, PODS
 from live.life.events import PRECONDITIONS, is_possible
+from live.life.ingress import edited_entries, first_entries
 from live.life.settings import NULLABLE
 from live.life.windows import FAULTS
 from support.networks.window_network import ALL_NODES, pods_on
@@ -59,7 +60,7 @@ def first_step(chance):
         "followed": [host for host in ALL_NODES if host not in absent and chance.random() < 0.4],
         "proxied": proxied, "kept": [host for host in kept if host not in absent],
         "way": chance.choice(["role", "apply", "guarded"]), "addresses": chance.choice(["all", "some"]),
-        "localnet": chance.random() < 0.6})
+        "localnet": chance.random() < 0.6, "ingress": first_entries(chance)})
 
 
 def next_step(chance, model, windows, last):
@@ -94,7 +95,7 @@ def printed_step(chance, number):
 
 def _weights(model, windows, last):
     weights = {**dict.fromkeys(PRECONDITIONS, 2), "leave": 1, "join": 8, "up": 16, "let_in": 4, "lock_out": 4,
-               "stop_kube_proxy": 12, "heal": 6, "edit": 16, "review": 4, "write": 12, "rollback": 3, "verify": 2,
+               "stop_kube_proxy": 12, "heal": 6, "edit": 24, "review": 4, "write": 12, "rollback": 3, "verify": 2,
                "repair": 8, "null": 3, "other_controller": 1,
                "reschedule": 12, "cut_off": 4, "flap": 4, "new_mac": 4, "intruder": 3, "strict_filter": 3,
                "move_address": 8}
@@ -117,6 +118,8 @@ def _weights(model, windows, last):
 
 def _edit(chance, model, windows):
     """Return random edits, or the move of a pod: if possible, one of a Service whose loss was just reviewed."""
+    if chance.random() < 0.4:
+        return {"ingress": edited_entries(chance, model.settings.ingress or ()), "in_use": chance.random() < 0.5}
     subjects = " ".join(windows.last_review.subjects) if windows.last_review else ""
     reviewed = [name for name in model.settings.services if name in subjects]
     if chance.random() < (0.6 if reviewed else 0.15):

@@ -11,7 +11,9 @@ from functools import cache
 from ipaddress import ip_address, ip_network
 from typing import NamedTuple
 
+from live.life import ingress
 from support.generators import random_windows
+from support.generators.ingress_lists import FilterEntry
 from support.generators.random_windows import FLOATING_IPS, STRAY, balancer_ips, cluster_ip, node_of, node_port
 from support.networks.window_network import (
     ALL_NODES,
@@ -64,13 +66,15 @@ class Rules(NamedTuple):
     #: Whether it has the floating IPs of ``entries.py``, and the egress entries.
     named: bool = False
     egress: bool = False
+    ingress: tuple = ()
 
     @classmethod
     def of(cls, settings, host, objects):
         floating = {address: pod for address, (owner, pod) in settings.floating.items() if owner == host}
         return cls(objects, *copy.deepcopy((settings.mode, settings.node_ports, settings.allowed, settings.pools,
                                             settings.interface or "eth+", floating, settings.ranges, settings.action)),
-                   named=bool(settings.addresses), egress=bool(settings.addresses))
+                   named=bool(settings.addresses), egress=bool(settings.addresses),
+                   ingress=tuple(map(FilterEntry.of, settings.ingress or ())))
 
     def taking(self, other, fields):
         return self._replace(**{name: getattr(other, name) for name in fields})
@@ -78,7 +82,8 @@ class Rules(NamedTuple):
 
 #: The fields of ``Rules`` that each module writes.
 MODULES = {"kube_nat_chains": ("objects", "mode", "node_ports", "allowed"), "calico_masq": ("pools", "interface"),
-           "floating_ip": ("floating", "named"), "service_loop_block": ("ranges", "action"), "egress_nat": ("egress",)}
+           "floating_ip": ("floating", "named"), "service_loop_block": ("ranges", "action"), "egress_nat": ("egress",),
+           "ingress_filter": ("ingress",)}
 
 
 def is_in(address, networks):
@@ -103,6 +108,14 @@ def first_node(attempt):
     return node_of(attempt.host) if node_of(attempt.host) in ALL_NODES else _NODE_OF.get(attempt.destination)
 
 
+def kept_out(fleet):
+    """Return the node and the ingress entry that drop each connection."""
+    routes = floating_routes(fleet)
+    hosts = {attempt: first_node(attempt) or routes[attempt.destination] for attempt in ATTEMPTS}
+    return {attempt: (host, entry) for attempt, host in hosts.items()
+            if host in fleet and (entry := ingress.keeping_out(host, fleet[host].ingress, attempt))}
+
+
 def predict(fleet, off=()):
     """Return address and port at which each connection through these nodes arrives.
 
@@ -111,7 +124,7 @@ def predict(fleet, off=()):
     routes, arrivals = floating_routes(fleet), {}
     for attempt in ATTEMPTS:
         host = first_node(attempt) or routes[attempt.destination]
-        if host not in fleet:
+        if host not in fleet or ingress.keeping_out(host, fleet[host].ingress, attempt):
             continue
         if attempt.destination in FLOATING_IPS:
             owner = host if attempt.destination in fleet[host].floating else routes[attempt.destination]

@@ -10,10 +10,11 @@ import re
 import shutil
 from typing import Any, NamedTuple
 
+from live.life import ingress
 from live.life.controller import FIRST_HOST, PLAN
 from live.life.fleet_model import PROXY
 from live.life.promises import demand
-from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, on_any_node, predict
+from live.life.traffic_model import ATTEMPTS, first_node, is_about, is_in, kept_out, on_any_node, predict
 from live.life.world import NO_OPTIONS, hosts_of, some
 from support.harness.waiting import wait_until
 from support.networks.window_network import FAR
@@ -21,6 +22,7 @@ from support.networks.window_network import FAR
 #: What can happen while the guard of a node is armed.
 FAULTS = ("probe_fails", "guard_expires", "controller_dies", "controller_dies_and_node_reboots")
 _SHORT_GUARD = 30
+_INGRESS_NAME = re.compile(r"([\da-f.:/]+:)?([\d-]+/(tcp|udp)_?)+")
 _STRICT = ("-e", '{"node_refuse": [], "nodenet_strict": true}')
 
 
@@ -38,6 +40,8 @@ class Change(NamedTuple):
     #: ``FleetModel.pinned_state`` of each host, and whether the run is the guarded play.
     states: dict
     two_plays: bool
+    #: The host and the name of each ingress entry that opens ports, is removed, or keeps out a client in use.
+    ingress_harms: set
 
     @property
     def moves(self):
@@ -54,8 +58,12 @@ class Change(NamedTuple):
     @property
     def may_have_losses(self):
         """docs/losses.md, "What is a loss": to block a range without Services is a loss, even if it is unused."""
-        return bool(self.losses) or any(is_in(address, self.new[host].ranges - self.old[host].ranges)
-                                        for host in self.new for address in FAR.values())
+        # A loss for other clients can be one that the entries hide from those of the test.
+        unfiltered = ({host: rules._replace(ingress=()) for host, rules in side.items()}
+                      for side in (self.old, self.new))
+        return bool(self.ingress_harms or _losses(*unfiltered)) or any(
+            is_in(address, self.new[host].ranges - self.old[host].ranges)
+            for host in self.new for address in FAR.values())
 
     def alters_connections(self, host: str) -> bool:
         """Return whether a host gets other connections, apart from the rolling update."""
@@ -65,12 +73,12 @@ class Change(NamedTuple):
         """Return whether its hosts get the same change in both, apart from the rolling update."""
         return all(host in theirs and _without_pod(rules) == _without_pod(theirs[host])
                    for ours, theirs in ((self.old, other.old), (self.new, other.new)) for host, rules in ours.items()
-                   ) and self.losses <= other.losses
+                   ) and self.losses <= other.losses and self.ingress_harms <= other.ingress_harms
 
 
 def _losses(old, new):
-    """A node without rules can lose only what its pods reach."""
-    return {attempt for attempt in predict(old).keys() - predict(new).keys()
+    """A node without rules can lose only what its pods reach. To keep a client out is the purpose of an entry."""
+    return {attempt for attempt in predict(old).keys() - predict(new).keys() - kept_out(new).keys()
             if attempt.host != "neighbour" or old[first_node(attempt)].objects}
 
 
@@ -126,8 +134,22 @@ class Windows:
                         {host for host in old if model.nodes[host].shares_objects or model.nodes[host].keeps_objects},
                         (self._controller.folder / "cluster.json").read_text(),
                         # docs/losses.md: a plan pins the entries of node_expect.
-                        {host: (model.pinned_state(host, may_move), way == "guarded") for host in old}, two_plays)
+                        {host: (model.pinned_state(host, may_move), way == "guarded") for host in old}, two_plays,
+                        self._ingress_harms(new))
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
+
+    def _ingress_harms(self, new):
+        """Return ``Change.ingress_harms``, and let the nodes track the connections that it needs."""
+        model = self._model
+        harms = {(host, name) for host, rules in new.items()
+                 for name in ingress.opened(host, model.nodes[host].stored.ingress, rules.ingress)}
+        if all(rules.ingress == model.nodes[host].rules.ingress for host, rules in new.items()):
+            return harms
+        closed = kept_out({host: rules._replace(ingress=new.get(host, rules).ingress)
+                           for host, rules in model.rules().items()})
+        in_use = self._world.check_connections().keys() & closed.keys() if model.settings.in_use else set()
+        self._world.track_only(in_use)
+        return harms | {closed[attempt] for attempt in in_use}
 
     def _may_fail(self, change):
         """Return whether a run has faulty input that its nodes need not notice."""
@@ -165,6 +187,10 @@ class Windows:
         # docs/follow.md, "Upgrade the collection": an older follower shares no objects with a plan.
         if any(self._model.nodes[host].is_old for host in change.followed):
             return
+        named = {subject for subject in subjects if _INGRESS_NAME.fullmatch(subject)}
+        harmful = {name for _host, name in change.ingress_harms}
+        demand(named == harmful, 14, f"the review names {sorted(named)} instead of {sorted(harmful)}")
+        demand(run.code or strict or not harmful, 14, f"the review passes with {sorted(harmful)}")
         hidden = change.losses - review.shows(change.losses)
         demand(not hidden, 1, f"the review names {subjects}, but not {some(hidden)}")
         demand(run.code or strict or not change.losses, 1, f"the review passes with {some(change.losses)}")
@@ -183,6 +209,7 @@ class Windows:
         ``unguarded``: with ``nodenet_commit_confirm: false``.
         """
         world, model, review = self._world, self._model, self.last_review
+        before = world.check_connections()
         hosts, options, change = self._change(way, limit, export, two_plays)
         pin = bool(review and accept != "no_gate") and pin
         if review and review.is_strict and (pin or accept == "printed"):
@@ -199,7 +226,7 @@ class Windows:
         has_obstacle = self._must_fail(hosts) or self._may_fail(change) or any(
             model.nodes[host].has_kube_proxy for host in hosts)
         may_be_refused = gone or self._may_be_refused(change, pin, accept)
-        before, old_fleet = world.check_connections(), model.rules()
+        old_fleet = model.rules()
         earlier_guards = {host: world.machines[host].last_guard() for host in change.old}
         effects = self._watch_effects(change)
 
@@ -229,6 +256,7 @@ class Windows:
             _check_refusal(run, change, written)
         if pin:
             self._check_pin(change, written)
+        self._check_ingress(change, old_fleet, written, pin, accept)
         broken = before.keys() - world.check_connections(3 if run.code else 0).keys()
         # No rule is to blame for a pod whose node is off.
         broken &= _losses(old_fleet, model.rules())
@@ -364,6 +392,18 @@ class Windows:
             # docs/losses.md, "Accept a loss": a name without codes accepts every loss of its subject.
             return {attempt for attempt in broken if is_about(attempt, review.subjects)}
         return review.shows(broken)
+
+    def _check_ingress(self, change, old_fleet, written, pin, accept):
+        """Check that each harm of an ingress entry was accepted on the hosts that have got it."""
+        harms = {name for host, name in change.ingress_harms if host in written}
+        if accept in ("all", "no_gate") and not pin:
+            accepted = harms
+        else:
+            accepted = set(self.last_review.subjects if accept and self.last_review else ())
+        demand(harms <= accepted, 14, f"{written} have got {sorted(harms - accepted)}")
+        if any(rules.ingress != old_fleet[host].ingress for host, rules in change.new.items()):
+            kind = "with a harm" if change.ingress_harms else "without a harm"
+            self._world.counts[f"ingress edit {kind} was {self.outcome}"] += 1
 
     def _check_pin(self, change, written):
         """Check that a pinned run has given each host the connections of the review, apart from what may move."""

@@ -20,9 +20,18 @@ from live.life.controller import SYNC_PERIOD, LifeController
 from live.life.fleet_model import FleetModel
 from live.life.machine import LifeMachine
 from live.life.promises import BrokenPromise, demand, eventually
-from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, predict
+from live.life.traffic_model import ATTEMPTS, NUMBERED_PODS, Rules, first_node, is_forbidden, is_in, kept_out, predict
 from support.generators.random_windows import SERVICES, node_port
-from support.networks.window_network import ALL_NODES, ALL_PODS, ON_ETH1, WindowNetwork, version_of
+from support.networks.window_network import (
+    ALL_NODES,
+    ALL_PODS,
+    CLIENT,
+    DISTANT,
+    ON_ETH1,
+    STORAGE,
+    WindowNetwork,
+    version_of,
+)
 
 NO_OPTIONS = "nodenet-follow has no options"
 _HEALTH_PORTS = [1000 + node_port(name, choice) for name in SERVICES for choice in (0, 1)]
@@ -102,6 +111,19 @@ class World:
         yield
         for host, address, link in places:
             host.exec("ip", "route", "replace", address, "dev", link)
+
+    def track_only(self, attempts):
+        """Let the nodes forget all TCP connections of clients outside, and track these however long a run takes."""
+        def on_nodes(script):
+            for host in self.model.rules():
+                self.network.hosts[host].exec("sh", "-c", script)
+
+        timeout = "sysctl -qw net.netfilter.nf_conntrack_tcp_timeout_close"
+        clients = [address for client in (CLIENT, DISTANT, STORAGE) for address in client.values()]
+        on_nodes("".join(f"conntrack -D -p tcp -s {client}; " for client in clients) + f"{timeout}=3600")
+        working = self.network.working(attempts)
+        on_nodes(f"{timeout}=10")
+        demand(working.keys() == set(attempts), 0, f"failing: {some(set(attempts) - working.keys())}")
 
     def export(self, kind="new"):
         """Write the cluster file. ``kind``: ``new``, ``incomplete``, or ``old`` to keep the present one."""
@@ -211,7 +233,8 @@ class World:
             real = {attempt: (attempt.destination, 80) if attempt.host == "neighbour" else arrival[1:]
                     for attempt, arrival in arrivals.items()}
             new, lost = real.keys() - expected.keys(), expected.keys() - real.keys()
-            admitted = [attempt for attempt in new if is_forbidden(attempt, fleet.get(first_node(attempt), Rules()))]
+            admitted = [attempt for attempt in new
+                        if attempt in dropped or is_forbidden(attempt, fleet.get(first_node(attempt), Rules()))]
             elsewhere = [attempt for attempt in real.keys() - new if real[attempt] != expected[attempt]]
             demand(not admitted, promise or 4, f"admitted: {some(admitted)}")
             demand(not lost, promise, f"failing: {some(lost)}")
@@ -222,7 +245,7 @@ class World:
 
         self.model.follow()
         self._note_rolled_back_handovers()
-        fleet, expected = self.model.rules(), self.model.connections()
+        fleet, expected, dropped = self.model.rules(), self.model.connections(), kept_out(self.model.rules())
         self.network.route({address: host for address, host in traffic_model.floating_routes(fleet).items() if host})
         real = eventually(compare)
         self.watch_endpoints()
