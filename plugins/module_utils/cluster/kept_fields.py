@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ..felix.options import PARAMETERS
+from .node_annotations import NODE_ANNOTATIONS
 
 #: The annotation for floating IPs of a Pod. Modules ignore Pods without it.
 FLOATING_IPS_ANNOTATION = "cni.projectcalico.org/floatingIPs"
@@ -22,13 +23,6 @@ MARKER_KIND = "EmptyKind"
 
 #: The fields of an IPPool that rules depend on. The others are for the diagnosis.
 POOL_RULE_FIELDS = ("cidr", "natOutgoing", "allowedUses")
-#: What Calico and flannel publish about a node's part of the pod network.
-CALICO_PREFIX, FLANNEL_PREFIX = "projectcalico.org/", "flannel.alpha.coreos.com/"
-_NODE_ANNOTATIONS = (
-    *(CALICO_PREFIX + name for name in (
-        "IPv4Address", "IPv6Address", "IPv4IPIPTunnelAddr", "IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr")),
-    *(FLANNEL_PREFIX + name for name in (
-        "backend-type", "backend-data", "backend-v6-data", "public-ip", "public-ipv6")))
 
 _TYPE = {"apiVersion": True, "kind": True}
 _FELIX_FIELDS = [parameter.field for parameter in PARAMETERS.values() if parameter.field]
@@ -52,7 +46,7 @@ KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
     },
     "Node": {
         **_TYPE,
-        "metadata": {"name": True, "labels": True, "annotations": dict.fromkeys(_NODE_ANNOTATIONS, True)},
+        "metadata": {"name": True, "labels": True, "annotations": dict.fromkeys(NODE_ANNOTATIONS, True)},
         "spec": {"podCIDR": True, "podCIDRs": True},
         # Without the times of conditions, which change with each heartbeat.
         "status": {"addresses": True, "nodeInfo": {"kubeProxyVersion": True, "kubeletVersion": True},
