@@ -143,11 +143,14 @@ class Windows:
         model = self._model
         harms = {(host, name) for host, rules in new.items()
                  for name in ingress.opened(host, model.nodes[host].stored.ingress, rules.ingress)}
-        if all(rules.ingress == model.nodes[host].rules.ingress for host, rules in new.items()):
+        if all(rules.ingress == model.nodes[host].stored.ingress for host, rules in new.items()):
             return harms
         closed = kept_out({host: rules._replace(ingress=new.get(host, rules).ingress)
                            for host, rules in model.rules().items()})
-        in_use = self._world.check_connections().keys() & closed.keys() if model.settings.in_use else set()
+        # A client that has got in only during a flush is no loss.
+        newly = closed.keys() - kept_out({host: rules._replace(ingress=model.nodes[host].stored.ingress)
+                                          for host, rules in model.rules().items()}).keys()
+        in_use = self._world.check_connections().keys() & newly if model.settings.in_use else set()
         self._world.track_only(in_use)
         return harms | {closed[attempt] for attempt in in_use}
 

@@ -72,9 +72,9 @@ class IngressChecks:
         self.check_packets()
 
         def losing(tracked: Iterable[Connection]) -> set[str]:
-            """The wishes leave connections to further addresses and ports."""
+            """A client that has got in only during a flush is no loss. The wishes also leave tracked connections."""
             return {keeping_out(entries, connection) for connection in tracked
-                    if not (before and keeping_out(old, connection))} - {""}
+                    if not keeping_out(old, connection)} - {""}
 
         result = look["step_results"][INGRESS]
         harms = {kind: {harm.subject for harm in harms_in(result) if harm.kind == kind} for kind in (OPENED, KEPT_OUT)}
