@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+import struct
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
@@ -16,6 +17,7 @@ PROXY_PROGRAMS = ("kube-proxy", *EMBEDDING_PROGRAMS)
 #: The commands that can be Felix. Since version 3.33, all of Calico is one program.
 FELIX_PROGRAMS = ("calico-node", "calico-felix", "calico component felix")
 _NODE_ROOT, _MOST_STEPS = "/proc/1/root", 256
+_CAP_NET_ADMIN, _AT_UID, _AT_EUID = 1 << 12, 11, 12
 
 
 class OtherProgram(NamedTuple):
@@ -50,7 +52,7 @@ def describe(programs: Sequence[OtherProgram]) -> str:
 
 
 def running_programs(names: Sequence[str], pids: Iterable[int] | None = None) -> list[OtherProgram]:
-    """Return the processes in this network namespace that run a program with one of these names.
+    """Return the processes in this network namespace that run a program with one of these names, and can write rules.
 
     ``pids``: check only these processes or threads.
     """
@@ -58,9 +60,27 @@ def running_programs(names: Sequence[str], pids: Iterable[int] | None = None) ->
     found = []
     for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int) if pids is None else map(str, pids):
         name = _program_name(pid, names) if _namespace(pid, "net") == namespace else None
-        if name:
+        if name and not _is_posing(pid, name):
             found.append(OtherProgram(name, f"pid {pid}"))
     return found
+
+
+def process_status(folder: str) -> dict[str, str]:
+    """Return the fields of the file ``status`` in a process's directory."""
+    with open(f"{folder}/status", encoding="utf-8", errors="replace", newline="\n") as file:
+        return {name: value for name, _colon, value in (line.partition(":") for line in file)}
+
+
+def users_at_start(folder: str) -> tuple[int | None, int | None]:
+    """Return the real and the effective user id with which a process has started its program.
+
+    A setuid program, such as sudo, is root with the name and the environment that any user has chosen. Only these
+    values still tell who that was.
+    """
+    with open(f"{folder}/auxv", "rb") as file:
+        vector = file.read()
+    entries = dict(struct.iter_unpack("LL", vector[:len(vector) - len(vector) % struct.calcsize("LL")]))
+    return entries.get(_AT_UID), entries.get(_AT_EUID)
 
 
 def newest_pid() -> int:
@@ -106,6 +126,21 @@ def _namespace(pid: str, kind: str) -> str | None:
         return os.readlink(f"/proc/{pid}/ns/{kind}")
     except OSError:
         return None
+
+
+def _is_posing(pid: str, name: str) -> bool:
+    """Return whether a process is shown to have only the name of a program, which anybody can choose."""
+    folder = f"/proc/{pid}"
+    try:
+        if (not int(process_status(folder)["CapPrm"], 16) & _CAP_NET_ADMIN
+                or os.readlink(f"{folder}/ns/user") != os.readlink("/proc/self/ns/user")):
+            return True
+        real, effective = users_at_start(folder)
+        # Calico's own file is setuid, so that its pod can run as another user.
+        file = os.path.basename(os.readlink(f"{folder}/exe")).removesuffix(" (deleted)")
+        return real != effective and file != name.split()[0]
+    except OSError:
+        return False
 
 
 def _program_name(pid: str, names: Sequence[str]) -> str | None:

@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import os
 import stat
-import struct
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import cached_property, partial
@@ -22,7 +21,16 @@ from typing import TypeVar
 
 from .namespaces import run_in
 from .process import BorrowedTool, search_path
-from .programs import EMBEDDING_PROGRAMS, PROXY_PROGRAMS, OtherProgram, follow_links, is_in_pod, running_programs
+from .programs import (
+    EMBEDDING_PROGRAMS,
+    PROXY_PROGRAMS,
+    OtherProgram,
+    follow_links,
+    is_in_pod,
+    process_status,
+    running_programs,
+    users_at_start,
+)
 
 #: The name of the source that is the first process of the node.
 NODE = "the node"
@@ -33,7 +41,7 @@ _STANDARD = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bi
 _LIBRARY_VARIABLES = ("LD_LIBRARY_PATH", "XTABLES_LIBDIR")
 #: These choose a backend at their first call, and replace the links to themselves. Reading must not cause that.
 _CHOOSERS = ("iptables-detect.sh", "iptables-wrapper")
-_CAP_SYS_ADMIN, _AT_UID = 1 << 21, 11
+_CAP_SYS_ADMIN = 1 << 21
 _Result = TypeVar("_Result")
 
 
@@ -74,14 +82,10 @@ class ToolSource:
         return None
 
     def _is_privileged(self) -> bool:
-        own, status = _status("/proc/self"), _status(self._proc)
+        own, status = process_status("/proc/self"), process_status(self._proc)
         needed = int(own["CapEff"], 16) | _CAP_SYS_ADMIN
-        # A setuid program, such as sudo, is root with the name and the environment that any user has chosen.
-        # Only the values that it got at its start still tell who that was.
-        vector = self._read("auxv")
-        entries = dict(struct.iter_unpack("LL", vector[:len(vector) - len(vector) % struct.calcsize("LL")]))
         return (self._shares("user") and self._shares("net") and set(status["Uid"].split()) == {"0"}
-                and int(status["CapEff"], 16) & needed == needed and entries.get(_AT_UID) == 0)
+                and int(status["CapEff"], 16) & needed == needed and users_at_start(self._proc)[0] == 0)
 
     def _shares(self, kind: str) -> bool:
         return os.readlink(f"{self._proc}/ns/{kind}") == os.readlink(f"/proc/self/ns/{kind}")
@@ -159,11 +163,6 @@ def tool_sources(programs: Iterable[OtherProgram]) -> list[ToolSource]:
         with suppress(OSError):
             sources.append(ToolSource(name, pid))
     return sources
-
-
-def _status(folder: str) -> dict[str, str]:
-    with open(f"{folder}/status", encoding="utf-8", errors="replace", newline="\n") as file:
-        return {name: value for name, _colon, value in (line.partition(":") for line in file)}
 
 
 def _is_program(path: str) -> bool:
