@@ -15,7 +15,7 @@ from support.drivers.calico import prepare
 from support.fakes.programs import running
 from support.harness.follower import ask
 from support.networks.followed_site import BALANCER, EXPORT, NODE, OWN, SLICES, Site, pod
-from support.samples.builders import kubernetes_node, service
+from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.slow
 POOL = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "pods"},
@@ -158,3 +158,15 @@ def test_a_rollback_uses_the_saved_objects_of_a_killed_follower_if_the_rules_hav
     site.program.process.wait()
     site.agent.guard("rolled_back", "run-1")
     assert (site.pods(), site.mark()) == ([12], [14])
+
+
+@pytest.mark.ci
+def test_an_invalid_object_does_not_stop_the_other_updates(make_site):
+    site = make_site()
+    site.api.put({**BALANCER, "spec": {**BALANCER["spec"], "internalTrafficPolicy": "Nearby"}},
+                 {**endpoint_slice("10.244.1.99", name="new-kind"), "addressType": "IPv8"})
+    site.move(12)
+    assert ask(site.node, 32100, "/", host=OWN)[0] == 200
+    site.program.wait_for_log("'Nearby' is not one of Cluster, Local. Its last valid version stays in use")
+    site.program.wait_for_log("'IPv8' is not one of IPv4, IPv6, FQDN. The object is left out")
+    assert "NOT updated" not in site.program.log

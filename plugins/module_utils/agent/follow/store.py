@@ -12,8 +12,10 @@ from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from ...cluster.fields import ObjectError
 from ...cluster.reduce import reduce_item
 from ...cluster.watch import ListRefused
+from ...kube_proxy.objects.cluster import check_object
 from ...messages import short_repr
 from .resources import ESSENTIAL_KINDS, OPTIONAL_KINDS, Objects
 
@@ -152,7 +154,7 @@ class Collection:
 
     def reduce(self, item: dict[str, Any]) -> dict[str, Any]:
         """Return the fields of an object that modules read, and the time of its change."""
-        reduced = reduce_item(item)
+        reduced = self._valid(reduce_item(item))
         metadata = item.get("metadata") or {}
         trigger = (metadata.get("annotations") or {}).get(_TRIGGER_TIME)
         if reduced is None:
@@ -236,6 +238,22 @@ class Collection:
         if known and not message:
             # A run or kube-proxy may have written other objects meanwhile.
             self._store.request_update()
+
+    def _valid(self, item: dict[str, Any] | None) -> dict[str, Any] | None:
+        """Keep an invalid object from stopping all updates. Old endpoints are not kept: other pods get their IPs."""
+        if item is None:
+            return None
+        namespace, name = _key(item)
+        known = self._items.get(namespace, {}).get(name)
+        try:
+            if item != known:
+                check_object(item)
+        except ObjectError as error:
+            kept = known if self._kind == "Service" else None
+            self._store.log(f"warning: {error}. "
+                            + ("Its last valid version stays in use" if kept else "The object is left out"))
+            return kept
+        return item
 
     def _log_missing_node(self) -> None:
         self._store.log(f"warning: Node {self._store.node_name} was deleted. Its last state stays in use")

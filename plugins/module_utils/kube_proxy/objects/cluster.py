@@ -13,7 +13,7 @@ from ...cluster.fields import ObjectError
 from ...memo import NO_MEMO, Memo
 from ...netfilter.model import FAMILIES
 from ...netfilter.rules.addresses import Network
-from ..versions import ProxyVersion
+from ..versions import PROXY_VERSIONS, ProxyVersion
 from .endpoint_slices import Endpoint, read_slice
 from .fields import ProxyObject
 from .services import ServicePort, ServicePortName, read_service
@@ -110,6 +110,12 @@ def read_namespaces(objects: Mapping[str, Sequence[object]], version: ProxyVersi
         frozenset().union(*(part.endpoint_nodes for part in parts)),
         tuple(dict.fromkeys(chain.from_iterable([part.warnings for part in parts]))), namespaces,
         tuple(network for part in parts for network in part.service_cidrs))
+
+
+def check_object(raw: Mapping[str, Any]) -> None:
+    """Raise :class:`ObjectError` for a Service or an EndpointSlice that the newest version cannot read."""
+    if read := {"Service": _read_service, "EndpointSlice": _read_slice}.get(raw["kind"]):
+        read(raw, next(reversed(PROXY_VERSIONS.values())))
 
 
 def terminating_endpoints(cluster: Cluster, family: str) -> dict[str, frozenset[tuple[str, int]]]:

@@ -1,0 +1,8 @@
+---
+security_fixes:
+  - >-
+    Modules - A process without ``NET_ADMIN`` can no longer stop all updates of a node by taking the name of kube-proxy
+    or Felix.
+bugfixes:
+  - >-
+    Follower - An invalid Service or EndpointSlice no longer stops the updates of all other Services.
