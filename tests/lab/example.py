@@ -24,11 +24,11 @@ def save_readme_files(lab: Lab) -> None:
     save_files(lab, readme.COMMANDS[0], readme.FILES)
 
 
-def save_files(lab: Lab, export: str, files: dict[str, str]) -> None:
-    """Run the commands that export the cluster, and save the files of a page for three nodes."""
+def save_files(lab: Lab, commands: str, files: dict[str, str]) -> None:
+    """Run the commands that make the directory, and save the files of a page for three nodes."""
     dns = [service("kube-dns", clusterIP="10.96.0.53"), endpoint_slice("10.244.2.10", service_name="kube-dns")]
     lab.api.put(*({**item, "metadata": {**item["metadata"], "namespace": "kube-system"}} for item in dns))
-    lab.exec("ctl", "bash", "-ec", export)
+    lab.exec("ctl", "bash", "-ec", commands)
     # The nodes have no DNS names and no systemd, and cannot install packages.
     of_lab = {"group_vars/all.yml": "{follow_service_manager: none, node_prerequisites: false, "
                                     "ansible_pipelining: true, ansible_host: '192.0.2.1{{ inventory_hostname[-1] }}'}"}

@@ -10,7 +10,6 @@ import shlex
 from pathlib import Path
 
 from support.harness import first_steps
-from support.harness.manual_page import blocks_of
 
 TOP = Path(__file__).parents[2]
 _README = (TOP / "README.md").read_text(encoding="utf-8")
@@ -26,7 +25,9 @@ INSTALL = shlex.split(_find(r"^(ansible-galaxy .*)"))
 INVENTORY_FILE = _find(r"> (\S+\.nodenet\.yml)")
 INVENTORY = _find(r"^echo '(.*)' >") + "\n"
 AUDIT = shlex.split(_find(r"^(ansible-playbook .*metal\.nodenet\.verify.*)"))
-EXAMPLE = blocks_of(_README)
+EXAMPLE = first_steps.EXAMPLE
+#: The module's own task, as a list of tasks.
+TASKS = _find(r"^(- metal\.nodenet\.floating_ip:\n(?: .*\n)+)")
 #: For nodes without kube-proxy. The commands are export, review, write and undo.
 FILES, COMMANDS = first_steps.PLAIN_FILES, first_steps.PLAIN_COMMANDS
 USER = _find(r"--user (\w+)")

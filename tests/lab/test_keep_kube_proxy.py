@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs docs/guide/first-write.md as written, while clients connect to a Service through each node.
+"""Runs the README's example and docs/guide/first-write.md, while clients connect to a Service through each node.
 
 kube-proxy is in iptables mode on node1 (nft) and node2 (legacy), and in nftables mode on node3. The CNI masquerades by
 itself: the plugin bridge on node1, and flannel on the others. Each test continues the one before it, as the sections of
@@ -14,6 +14,7 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from textwrap import indent
 
 import pytest
 from lab import readme
@@ -30,9 +31,8 @@ from support.packets.traffic import run_server
 
 pytestmark = pytest.mark.spoils_lab
 
-_PAGE = (readme.TOP / "docs/guide/first-write.md").read_text(encoding="utf-8")
 _STATE = "/var/lib/nodenet"
-_FLOATING_IP, _SECOND_FLOATING_IP = "198.51.100.10", "198.51.100.11"
+_FLOATING_IP, _SECOND_FLOATING_IP = "192.0.2.25", "198.51.100.11"
 _TIMEOUT = "net.netfilter.nf_conntrack_tcp_timeout_established"
 
 
@@ -64,23 +64,22 @@ def _without_lost_connections(lab: Lab) -> Iterator[None]:
 
 
 def _start_smtp(lab: Lab, number: int) -> None:
-    """Create the pod of the floating IP on a node, and add the page's route. That node's server answers for it."""
+    """Create the pod of the floating IP on a node. That node's server answers for it."""
     for other in NUMBERS:
         lab.exec(f"server{other}", "ip", "address", "flush", "to", f"10.244.{other}.30/32")
     lab.exec(f"server{number}", "ip", "address", "add", f"10.244.{number}.30/32", "dev", "eth0")
     lab.run_pod("mail", "smtp-0", f"10.244.{number}.30")
     lab.show_pod("mail/smtp-0", f"server{number}", f"10.244.{number}.30")
-    [route] = re.findall(r"(?m)^ip route .*", _PAGE)
-    lab.exec("client", *route.replace(node_address(1), node_address(number)).split())
 
 
 def _wait_for_smtp(lab: Lab, number: int) -> None:
-    lab.wait_for_reply(f"server{number}", "client", _FLOATING_IP, SERVER_PORT)
+    lab.wait_for_reply(f"server{number}", "client", _FLOATING_IP, 25)
     wait_until(lambda: _nodes_with_rule(lab, _FLOATING_IP) == [f"node{number}"], "no other node has the floating IP")
 
 
 def _nodes_with_rule(lab: Lab, text: str) -> list[str]:
-    return [name for name, rules in _rules(lab, "cali").items() if any(text in rule for rule in rules)]
+    return [name for name, rules in _rules(lab, "cali").items()
+            if text in "".join(rules) + lab.nodes[name].run("nft", "list table ip nodenet").stdout]
 
 
 def _rules(lab: Lab, word: str) -> dict[str, list[str]]:
@@ -114,10 +113,13 @@ def cni(lab: Lab) -> Iterator[LabCni]:
     with ExitStack() as cleanup:
         # The server of the page's expectation.
         cleanup.enter_context(run_server(lab.network["client"], "outside", SERVER_PORT))
+        for number in NUMBERS:
+            cleanup.enter_context(run_server(lab.network[f"server{number}"], f"server{number}", 25))
         yield LabCni(lab, {1: "bridge", 2: "flannel", 3: "flannel"}, cleanup)
 
 
-def test_review_and_write(lab: Lab, cni: LabCni) -> None:
+@pytest.mark.usefixtures("cni")
+def test_the_example_of_the_readme(lab: Lab) -> None:
     lab.wait_until_delivering()
     lab.kubectl("create", "namespace", "mail")
     wait_until(lambda: lab.kubectl("-n", "mail", "get", "serviceaccounts", "-o", "name"), "pods can be created")
@@ -126,17 +128,28 @@ def test_review_and_write(lab: Lab, cni: LabCni) -> None:
         for pod in (f"pod{number}", f"server{number}"):
             lab.nodes[f"node{number}"].add_pod(lab.network[pod])
     _start_smtp(lab, 1)
-    export, site, inventory, *commands = _section("Review and write")
-    save_files(lab, export.text, {block.argument: block.text for block in (site, inventory)})
+    directory, site, inventory, check, output, write, undo = readme.EXAMPLE
+    save_files(lab, directory.text, {block.argument: block.text for block in (site, inventory)})
     with _without_lost_connections(lab):
-        _reviewed, written = follow_blocks(lab, commands)
+        follow_blocks(lab, [check, output])
+        assert not lab.probe("client", _FLOATING_IP, 25)
+        follow_blocks(lab, [write])
+        _wait_for_smtp(lab, 1)
+        assert not lab.probe("client", _FLOATING_IP, SERVER_PORT)
+        follow_blocks(lab, [undo])
+    assert not lab.probe("client", _FLOATING_IP, 25)
+
+
+def test_review_and_write(lab: Lab, cni: LabCni) -> None:
+    with _without_lost_connections(lab):
+        _exported, _reviewed, written = follow_blocks(lab, _section("Review and write"))
     _wait_for_smtp(lab, 1)
     _assert_masquerading(cni)
     assert _nodes_with_rule(lab, "cali-cidr-block -d 10.96.0.0/12") == list(lab.nodes)
     assert "1 expectation: 1 works" in written.flat and "metal.nodenet.rollback" in written.flat
 
 
-def test_the_nightly_run_after_pods_have_moved_and_kube_proxy_has_restarted(lab: Lab) -> None:
+def test_a_run_after_pods_have_moved_and_kube_proxy_has_restarted(lab: Lab) -> None:
     with ExitStack() as old_server:
         start_old_pod(lab, old_server)
         with _without_lost_connections(lab):
@@ -144,7 +157,7 @@ def test_the_nightly_run_after_pods_have_moved_and_kube_proxy_has_restarted(lab:
                 proxy.start()
             replace_pod(lab, old_server)
             _start_smtp(lab, 3)
-            follow_blocks(lab, _section("Run every night"))
+            follow_blocks(lab, _section("Run again"))
     _wait_for_smtp(lab, 3)
 
 
@@ -155,7 +168,7 @@ def test_new_pods_and_a_restart_of_the_cni_fail_no_audit_and_need_no_repair(lab:
             cni.add_pod(f"new{number}", number, 77, {8443: SERVER_PORT})
         rules = _rules(lab, "")
         [audited] = follow_blocks(lab, _section("Audit"))
-        follow_blocks(lab, _section("Run every night"))
+        follow_blocks(lab, _section("Run again"))
     assert "3 nodes: 3 ok" in audited.stdout
     assert _rules(lab, "") == rules
     for number in NUMBERS:
@@ -164,11 +177,11 @@ def test_new_pods_and_a_restart_of_the_cni_fail_no_audit_and_need_no_repair(lab:
     _wait_for_smtp(lab, 3)
 
 
-def test_a_harmful_edit_fails_the_nightly_run(lab: Lab) -> None:
-    [nightly] = _section("Run every night")
+def test_a_harmful_edit_fails_a_run(lab: Lab) -> None:
+    [again] = _section("Run again")
     rules = _rules(lab, "cali")
     with _without_lost_connections(lab), _edited(lab, "[10.96.0.0/12]", "[10.96.0.0/12, 10.244.0.0/16]"):
-        type_commands(lab, nightly.text).failed("LOSS", "blocked range 10.244.0.0/16")
+        type_commands(lab, again.text).failed("LOSS", "blocked range 10.244.0.0/16")
     assert _rules(lab, "cali") == rules
 
 
@@ -229,16 +242,16 @@ def test_the_follower_moves_the_floating_ip_and_leaves_the_rest_to_kube_proxy(
 
 
 def test_the_undo_takes_back_an_edit_but_not_a_move(lab: Lab) -> None:
-    first = f"- {{external: {_FLOATING_IP}, endpoint: mail/smtp-0}}"
+    first = f"- {{external: {_FLOATING_IP},"
     with _without_lost_connections(lab):
-        with _edited(lab, first, f"{first}\n      {first.replace(_FLOATING_IP, _SECOND_FLOATING_IP)}"):
-            follow_blocks(lab, _section("Run every night"))
+        with _edited(lab, first, f"- {{external: {_SECOND_FLOATING_IP}, endpoint: mail/smtp-0}}\n      {first}"):
+            follow_blocks(lab, _section("Run again"))
         assert _nodes_with_rule(lab, _SECOND_FLOATING_IP) == ["node1"]
         _start_smtp(lab, 2)
         _wait_for_smtp(lab, 2)
         move_web1(lab, 3)
         rules = _proxy_rules(lab)
-        follow_blocks(lab, _section("Undo or remove")[:1])
+        follow_blocks(lab, _section("Undo"))
     assert not _nodes_with_rule(lab, _SECOND_FLOATING_IP)
     _wait_for_smtp(lab, 2)
     assert _proxy_rules(lab) == rules
@@ -259,7 +272,7 @@ def test_remove_leaves_the_services(lab: Lab, cni: LabCni, followers: dict[str, 
         _stop_follower(lab, name, followers)
     rules = _proxy_rules(lab)
     with _without_lost_connections(lab):
-        _undo, removal = _section("Undo or remove")
+        [removal] = _section("Remove")
         listed = type_commands(lab, f"{removal.text.strip()} --check").ok()
         follow_blocks(lab, [removal])
         assert _proxy_rules(lab) == rules
@@ -270,11 +283,9 @@ def test_remove_leaves_the_services(lab: Lab, cni: LabCni, followers: dict[str, 
     assert all(node.run("test", "-e", _STATE).returncode for node in lab.nodes.values())
 
 
-def test_the_task_of_the_readme_needs_a_route_for_an_address_outside_the_subnet(lab: Lab) -> None:
+def test_the_task_of_the_readme_does_the_same_as_its_role(lab: Lab) -> None:
+    lab.ctl.write(f"{SITE}/site.yml", f"- hosts: nodes\n  become: true\n  tasks:\n{indent(readme.TASKS, '    ')}")
     with _without_lost_connections(lab):
-        site = next(block for block in readme.EXAMPLE if block.argument == "site.yml")
-        routed = site.text.replace("192.0.2.25", _FLOATING_IP).replace(", announce: true", "")
-        follow_blocks(lab, [site._replace(text=routed), *_section("Run every night")])
+        follow_blocks(lab, _section("Run again"))
     _wait_for_smtp(lab, 2)
-    lab.exec("client", "ip", "route", "delete", _FLOATING_IP)
     assert not lab.probe("client", _FLOATING_IP, SERVER_PORT)

@@ -8,6 +8,8 @@ The lab has no Felix and none of Calico's kinds, so the variants with an IPPool 
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from lab import readme
 from lab.network import OUTSIDE, node_address
@@ -59,15 +61,27 @@ def test_the_runbook(site):
     assert site.reply("pod2", "10.96.0.81", 80).server == "server1"
 
 
+def test_write_beside_felix(site):
+    site.start_smtp(1, is_shown=True)
+    for name in ("node1", "node2"):
+        site.on_console(name, "cp /bin/sleep /var/calico-node; systemd-run -pType=exec /var/calico-node inf")
+    site.cleanup.callback(site.type, "ansible-playbook -i inventory.yml metal.nodenet.remove")
+    follow_blocks(site, recipe("Write beside Felix"))
+    site.review_and_write()
+    with run_server(site.network["server1"], "smtp", 25):
+        assert site.reply("client", "192.0.2.25", 25) == Reply("smtp", OUTSIDE)
+    assert not site.rules("node1") and not site.rules("node2")
+
+
 def test_move_a_floating_ip(calico_site):
     site = calico_site
+    [route] = re.findall(r"(?m)^ip route .*", section_of("guide/recipes.md", "Move a floating IP"))
     follow_blocks(site, recipe("Move a floating IP"))
     site.start_smtp(1, is_shown=True)
     site.review_and_write()
     for number in (1, 2):
         site.start_smtp(number, is_shown=True)
-        site.change("client", f"ip route replace 198.51.100.10 via {node_address(number)}",
-                    "ip route delete 198.51.100.10")
+        site.change("client", route.replace(node_address(1), node_address(number)), "ip route delete 198.51.100.10")
         assert site.reply("client", "198.51.100.10") == Reply(f"server{number}", OUTSIDE)
         wait_until(lambda other=f"node{3 - number}": "198.51.100.10" not in site.rules(other), "the old rule is gone")
 
@@ -82,9 +96,9 @@ def test_give_a_pod_its_own_address(calico_site):
     follow_blocks(site, recipe("Give a pod its own address"))
     site.review_and_write()
     with run_server(site.network["server1"], "smtp", 25):
-        assert site.reply("client", "192.0.2.25", 25) == Reply("smtp", OUTSIDE)
-    assert site.probe("client", "192.0.2.25", SERVER_PORT) is site.probe("client", "192.0.2.25", 22) is None
-    assert site.reply("server1", OUTSIDE) == Reply("outside", "192.0.2.25")
+        assert site.reply("client", "192.0.2.26", 25) == Reply("smtp", OUTSIDE)
+    assert site.probe("client", "192.0.2.26", SERVER_PORT) is site.probe("client", "192.0.2.26", 22) is None
+    assert site.reply("server1", OUTSIDE) == Reply("outside", "192.0.2.26")
     assert site.reply("pod1", OUTSIDE) == Reply("outside", node_address(1))
 
 

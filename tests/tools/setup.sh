@@ -57,14 +57,14 @@ install_debian_packages() {
         test) commands="$commands $for_tests" ;;
         slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium
             modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo wg:wireguard-tools
-            wireguard-go:wireguard-go ethtool:ethtool /lib/systemd/systemd:systemd" ;;
+            wireguard-go:wireguard-go ethtool:ethtool nc.openbsd:netcat-openbsd /lib/systemd/systemd:systemd" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor
             wg:wireguard-tools ethtool:ethtool /lib/systemd/systemd:systemd debootstrap:debootstrap
             mke2fs:e2fsprogs setfiles:policycoreutils openssl:openssl" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
             modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3
-            arping:iputils-arping tcpdump:tcpdump /lib/systemd/systemd:systemd" ;;
+            arping:iputils-arping tcpdump:tcpdump nc.openbsd:netcat-openbsd /lib/systemd/systemd:systemd" ;;
     esac
     missing=
     for pair in $commands; do

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Runs the nightly commands of docs/guide/first-write.md, and compares their results with real connections."""
+"""Runs the commands of docs/guide/first-write.md each night, and compares their results with real connections."""
 
 from __future__ import annotations
 
@@ -18,13 +18,14 @@ from lab.month.expectations import add_expectations
 from lab.month.faults import MonthFaults
 from lab.month.outages import OUTAGES, Outage
 from lab.month.schedule import Night, NightEvent
-from lab.month.workloads import FLOATING_IP, NUMBERS, SMTP, Workloads
+from lab.month.workloads import NUMBERS, SMTP, Workloads
 from lab.pages import section_of
 from lab.readme_site import ReadmeSite
+from support.harness.first_steps import FILES
 from support.harness.manual_page import PageBlock, blocks_of
 from support.harness.playbooks import PlaybookRun
 
-_RUN, _AUDIT = "Run every night", "Audit"
+_RUN, _AUDIT = "Run again", "Audit"
 _REPORT = f"{SITE}/.nodenet/verify.json"
 _FAILING = ("error", "broken", "drift")
 
@@ -43,11 +44,12 @@ class Month(MonthFaults):
         for number in NUMBERS:
             self.restart_proxy(number)
         self._pods = Workloads(site, self._cni)
-        self._floating_ips = [FLOATING_IP]
+        self._floating_ips: list[str] = []
         #: How long each command has last taken.
         self._seconds: dict[str, float] = {}
-        for block in _blocks("Review and write", "file"):
-            site.ctl.write(f"{SITE}/{block.argument}", block.text)
+        for name, text in FILES.items():
+            site.ctl.write(f"{SITE}/{name}", text)
+        self.add_floating_ip(1)
         add_expectations(site)
         self._type(_RUN, ()).ok()
         self._seconds[_AUDIT] = self._seconds[_RUN]
@@ -103,10 +105,10 @@ class Month(MonthFaults):
         self._pods.start_smtp(number)
 
     def add_floating_ip(self, _number: int) -> None:
-        """Edit the inventory."""
+        """Add a routed address to the inventory. The README's is announced."""
         self._floating_ips.append(f"198.51.100.{10 + len(self._floating_ips)}")
         self._site.set(calico_nat_floating_ip_mappings__more=[
-            {"external": address, "endpoint": f"mail/{SMTP}"} for address in self._floating_ips[1:]])
+            {"external": address, "endpoint": f"mail/{SMTP}"} for address in self._floating_ips])
 
     def _happen(self, event: NightEvent) -> None:
         getattr(self, event.name)(event.number)

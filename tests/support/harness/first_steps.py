@@ -29,13 +29,16 @@ def _marked(block: PageBlock) -> str:
     return f"<!-- {mark} -->\n```\n{block.text}```\n"
 
 
-_, _SITE, _INVENTORY, _REVIEW, _, _WRITE = blocks_of(section_of("guide/first-write.md", "Review and write"))
-_UNDO = blocks_of(section_of("guide/first-write.md", "Undo or remove"))[0]
+#: Directory, site.yml, inventory.yml, review, its output, write and undo.
+EXAMPLE = blocks_of((_DOCS.parent / "README.md").read_text(encoding="utf-8"))
+_, _SITE, _INVENTORY, *_ = EXAMPLE
+_, _MORE, _REVIEW, _, _WRITE = blocks_of(section_of("guide/first-write.md", "Review and write"))
+[_UNDO] = blocks_of(section_of("guide/first-write.md", "Undo"))
 _PLAIN_EXPORT, _PLAIN_INVENTORY = blocks_of(section_of("follow.md", "Nodes without kube-proxy"))[:2]
 #: The file that adds Calico's rules to the plain inventory.
 [CALICO] = blocks_of(section_of("guide/recipes.md", "Add Calico's rules"))
 
-FILES = {block.argument: block.text for block in (_SITE, _INVENTORY)}
+FILES = {_SITE.argument: _SITE.text, _INVENTORY.argument: _INVENTORY.text + _MORE.text}
 PLAIN_FILES = {block.argument: block.text for block in (_SITE, _PLAIN_INVENTORY)}
 #: Export, review, write and undo.
 PLAIN_COMMANDS = [block.text for block in (_PLAIN_EXPORT, _REVIEW, _WRITE, _UNDO)]

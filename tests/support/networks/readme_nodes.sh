@@ -55,14 +55,23 @@ add_node 2
 add_service kube-system kube-dns 53
 add_service default web 80
 add_service default old 81
-# The README's task names a pod, and has the default state directory, so each node gets its own /var/lib and /var/log.
+# The README names a pod, so each node gets its own /var/lib and /var/log. The shell is the client, the router and the
+# guide's server.
 prepare_readme() {
   ip netns add smtp
   ip -n node1 link add smtp up type veth peer name eth0 netns smtp
   ip -n node1 route add 10.244.1.30 dev smtp
   ip -n smtp addr add 10.244.1.30/32 dev eth0
   ip -n smtp link set eth0 up
+  ip -n smtp route add default via 192.0.2.11 dev eth0 onlink
+  ip netns exec smtp nc -dlk 25 &
+  ip link add lan up type bridge
+  ip addr add 192.0.2.1/24 dev lan
+  ip addr add 192.0.2.50/24 dev lan
+  nc -dlk 8080 &
   for name in node1 node2; do
+    ip -n "$name" link set peer netns $$
+    ip link set peer name "$name" master lan up
     mkdir -p "/run/disk-$name"/{pods,cni/results}
     cat >~/"python-$name" <<END
 #!/bin/sh
@@ -76,4 +85,8 @@ END
  "cniArgs": [["K8S_POD_NAMESPACE", "mail"], ["K8S_POD_NAME", "smtp-0"]]}
 END
   sed -i "s|{{ ansible_playbook_python }}|$HOME/python-{{ inventory_hostname }}|" ~/simulated.yml
+  # The rules that kube-proxy would have.
+  kubectl >~/objects.json
+  ansible all -i node1,node2 -i ~/simulated.yml -m metal.nodenet.kube_nat_chains \
+    -a "cluster=$HOME/objects.json node_name={{ node_name }} families=ipv4"
 }

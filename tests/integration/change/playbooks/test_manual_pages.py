@@ -15,6 +15,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
+from support.harness.first_steps import section_of
 from support.harness.fleet import TOP
 from support.harness.manual_page import blocks_of, matches, with_outputs, wrong_outputs
 from support.networks.reviewed_site import Site
@@ -42,11 +43,15 @@ def test_the_page_runs_as_written(name, tmp_path):
 @pytest.mark.play
 @pytest.mark.ci
 @pytest.mark.timeout(1800)
-def test_the_readme_and_the_page_on_modules_run_as_written(tmp_path):
+def test_the_readme_the_guide_and_the_page_on_modules_run_in_one_directory(tmp_path):
+    """The guide's sections that need an API server run in tests/lab/test_keep_kube_proxy.py."""
     readme, modules = ((TOP / name).read_text(encoding="utf-8") for name in ("README.md", "docs/guide/modules.md"))
     nodes = f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh; prepare_readme -->\n"
-    written = "<!-- setup: ip -n node1 neighbour show proxy | grep 192.0.2.25 -->\n"
-    wrong = wrong_outputs(nodes + readme + written + modules, tmp_path)
+    works, fails = (f"\n<!-- setup: {start} nc -z -w 1 192.0.2.25 25 {end} -->\n"
+                    for start, end in (("", ""), ("if", "; then exit 1; fi")))
+    guide = [section_of("guide/first-write.md", heading) + check for heading, check in (
+        ("Review and write", works), ("Undo", fails), ("Run again", works), ("Remove", fails))]
+    wrong = wrong_outputs("".join([nodes, readme, fails, *guide, modules]), tmp_path)
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
