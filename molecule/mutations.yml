@@ -306,7 +306,7 @@
   old: "if size <= 0:"
   new: "if True:"
 - what: Nodes with the same changes do not share a group
-  tests: tests/unit/plugin_utils/report/test_report.py
+  tests: tests/unit/plugin_utils/change/report/test_report.py
   test: test_hosts_with_equal_changes_share_a_line
   file: plugins/plugin_utils/common/report/groups.py
   old: "return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()"
@@ -440,7 +440,7 @@
   old: "if plan.results or window.settings.play.is_only_use:"
   new: "if False:"
 - what: An exact name accepts other connections of its subject
-  tests: tests/unit/plugin_utils/test_accepted_names.py
+  tests: tests/unit/plugin_utils/change/judge/test_accepted_names.py
   test: test_an_exact_name_has_a_subject_connections_and_hosts
   file: plugins/plugin_utils/change/judge/accepted_names.py
   old: "if group.is_among(name.codes) and ("
@@ -470,13 +470,13 @@
   old: "self._old = ConnectionFinder(old, self._view)"
   new: "pass"
 - what: A forbidden port is checked only at the first address of a node
-  tests: tests/unit/plugin_utils/test_expected_connections.py
+  tests: tests/unit/plugin_utils/common/expected/test_expected_connections.py
   test: test_the_destinations
   file: plugins/module_utils/expectations/connections.py
   old: " if works else addresses"
   new: ""
 - what: A node port is taken to have a health check
-  tests: tests/unit/plugin_utils/test_expected_connections.py
+  tests: tests/unit/plugin_utils/common/expected/test_expected_connections.py
   test: test_the_destinations
   file: plugins/module_utils/expectations/connections.py
   old: "frontend.kind == LOAD_BALANCER and "
@@ -494,19 +494,19 @@
   old: "takeover or has_taken_over,"
   new: "takeover or module in run.takeovers,"
 - what: "Journal: a later play writes after a stop"
-  tests: tests/unit/plugin_utils/test_journal.py
+  tests: tests/unit/plugin_utils/change/journal/test_journal.py
   test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
   file: plugins/plugin_utils/change/journal/permission.py
   old: "if stop := stop_of(entries, host):"
   new: "if stop := {}:"
 - what: "Journal: a host is confirmed although another one of its batch has failed"
-  tests: tests/unit/plugin_utils/test_journal.py
+  tests: tests/unit/plugin_utils/change/journal/test_journal.py
   test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
   file: plugins/plugin_utils/change/journal/permission.py
   old: "else other.is_checked)]"
   new: "else member.is_checked)]"
 - what: "Pin: a write may have less protection than its plan"
-  tests: tests/unit/plugin_utils/test_resolver.py
+  tests: tests/unit/plugin_utils/common/variables/test_resolver.py
   test: test_a_plan_pins_each_protection
   file: plugins/plugin_utils/common/variables/protections.py
   old: "return bool(planned and not current)"
@@ -518,13 +518,13 @@
   old: " if run.modules.get(module) == RULES]"
   new: "]"
 - what: "Trials: a connection that was not tried again counts as working"
-  tests: tests/unit/plugin_utils/test_trial_evidence.py
+  tests: tests/unit/plugin_utils/change/write/test_trial_evidence.py
   test: test_unknown_is_no_excuse
   file: plugins/plugin_utils/change/write/trials/results.py
   old: 'return "" if trial.after.is_excused else trial.after.gap'
   new: 'return ""'
 - what: "Trials: unknown endpoints excuse a broken connection"
-  tests: tests/unit/plugin_utils/test_trial_evidence.py
+  tests: tests/unit/plugin_utils/change/write/test_trial_evidence.py
   test: test_only_deleted_and_terminating_endpoints_excuse_a_failure
   file: plugins/module_utils/expectations/trials/decision.py
   old: "not in endpoints:\n            return False"

@@ -24,19 +24,13 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
         tests/integration/write/*  tests/conformance/render/*  tests/conformance/felix/test_*
         tests/conformance/test_kernel.py  tests/conformance/test_nftables_kernel.py  tests/unit/felix/*
         tests/unit/kube_proxy/*  tests/unit/netfilter/*  tests/unit/connection/*  tests/unit/support/*
-        tests/unit/test_localnet.py  tests/unit/test_option_table.py  tests/unit/plugin_utils/test_packages.py
+        tests/unit/test_localnet.py  tests/unit/test_option_table.py
         tests/fuzz/test_objects.py  tests/fuzz/test_real_tools.py  tests/fuzz/test_saves.py
     """),
     (("change",), """
         tests/integration/change/*  tests/unit/agent/commit_confirm/*  tests/unit/plugin_utils/molecule/*
-        tests/unit/plugin_utils/test_change.py  tests/unit/plugin_utils/test_losses.py
-        tests/unit/plugin_utils/test_repository.py  tests/unit/plugin_utils/test_rollback_runs.py
-        tests/unit/plugin_utils/test_tags.py  tests/unit/plugin_utils/report/test_window.py
-        tests/unit/plugin_utils/proposal/*  tests/conformance/felix/test_proposals.py
-        tests/conformance/felix/test_previewed_manifests.py  tests/unit/plugin_utils/test_planned_input.py
-        tests/unit/plugin_utils/test_accepted_names.py
-        tests/unit/plugin_utils/test_pinned_window.py  tests/unit/plugin_utils/test_variables_of_all_hosts.py
-        tests/unit/plugin_utils/test_last_command.py
+        tests/unit/plugin_utils/change/*  tests/unit/plugin_utils/preview/*  tests/conformance/felix/test_proposals.py
+        tests/conformance/felix/test_previewed_manifests.py
     """),
     (("follow",), """
         tests/integration/follow/*  tests/unit/agent/follow/*  tests/conformance/test_follow.py
@@ -45,14 +39,10 @@ TABLE: list[tuple[tuple[str, ...], str]] = [
     (("diagnose",), """
         tests/integration/diagnose/*  tests/conformance/test_*  tests/conformance/calico_clusters/*
         tests/conformance/ipvs/*  tests/unit/diagnosis/*  tests/unit/test_state_parts.py  tests/fuzz/test_saved_files.py
-        tests/unit/plugin_utils/test_audit_variables.py  tests/unit/plugin_utils/test_connect_choice.py
-        tests/unit/plugin_utils/test_explain_question.py  tests/unit/plugin_utils/test_pod_access.py
-        tests/unit/plugin_utils/test_saved_forms.py  tests/unit/plugin_utils/test_workloads.py
-        tests/unit/plugin_utils/report/test_across.py  tests/unit/plugin_utils/report/test_audit.py
-        tests/unit/plugin_utils/report/test_readiness.py
+        tests/unit/plugin_utils/diagnose/*
     """),
     (("follow", "diagnose"), "tests/upgrade/test_follow_and_audit.py"),
-    (("change", "diagnose"), "tests/unit/plugin_utils/report/*  tests/unit/trace/*"),
+    (("change", "diagnose"), "tests/unit/plugin_utils/common/report/*  tests/unit/trace/*"),
     (WRITERS, "tests/unit/agent/*"),
 ]
 

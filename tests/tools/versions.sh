@@ -75,7 +75,7 @@ test_oldest_ansible() (
     export PYTHONPATH
     "$top/tests/tools/check.sh" demo
     cd "$top/tests/integration"
-    pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py change/window/test_fleet_ci.py \
+    pytest -q -n 2 --dist worksteal ../unit/plugin_utils/change/role/test_settings.py change/window/test_fleet_ci.py \
         change/input/test_inventory.py \
         change/window/test_fleet_apply.py::test_plan_apply_roll_back_and_remove \
         change/window/test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \

@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """A plan pins the variables of its window, the modules and their options. A refusal names what differs.
 
-These plays have the wiring. tests/unit/plugin_utils/test_pinned_window.py has each variable and each message.
+These plays have the wiring. tests/unit/plugin_utils/change/pin/test_pinned_window.py has each variable and
+each message.
 """
 
 from __future__ import annotations

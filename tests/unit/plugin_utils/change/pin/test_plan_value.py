@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.plan_value import value_of_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.resolver import given_value
 
-RELEASE = Path(__file__).resolve().parents[2] / "upgrade/releases/05b6b2a1"
+RELEASE = Path(__file__).resolve().parents[4] / "upgrade/releases/05b6b2a1"
 PATH = min(RELEASE.rglob("plan.json"))
 
 

@@ -14,7 +14,7 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.terminal import escaping, show_warning
 
 NAME, SHOWN = "cart\x1b[2J\nFORGED", r"cart\x1b[2J\nFORGED"
-TOP = Path(__file__).parents[3]
+TOP = Path(__file__).parents[4]
 SOURCES = [*TOP.glob("plugins/**/*.py"), *TOP.glob("playbooks/*_plugins/*.py")]
 
 
