@@ -9,7 +9,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from ...common.host_notes import HostNotes
+from ...common.run_store import HostNotes
 
 #: The fields of ``Offer`` in ``kube_proxy/detect/other_nodes.py``.
 NodeOffer = Mapping[str, Any]

@@ -19,7 +19,7 @@ from ansible.errors import AnsibleError
 from ....module_utils.cluster.file import ClusterFileError
 from ...common.cluster.host_nodes import NodeIndex, node_index
 from ...common.files import once_per_run
-from ...common.host_notes import HostNotes
+from ...common.run_store import HostNotes
 from ...common.runtime.private_names import play_id, task_of, variables_in_play
 from ...common.runtime.templating import with_variables
 from ...common.selection.destinations import LOCAL, Destination, read_destination

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ...common.host_notes import HostNotes
 from ...common.plan_value import INCOMPLETE, STATISTIC
+from ...common.run_store import HostNotes
 
 #: The value of ``nodenet_rollback_run`` after a write that has changed no node.
 NO_RUN = "none"

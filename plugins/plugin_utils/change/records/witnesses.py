@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 
-from ...common.host_notes import HostNotes
+from ...common.run_store import HostNotes
 from ..judge.missing_services import Witness
 
 _NOTES = HostNotes("witnesses")

@@ -13,8 +13,8 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.cluster.lenient import value_at
-from ...common.host_notes import HostNotes
 from ...common.report.values import first_of
+from ...common.run_store import HostNotes
 
 _WRITTEN = HostNotes("task-entries")
 #: The list of each module, and the fields that can name one of its entries.

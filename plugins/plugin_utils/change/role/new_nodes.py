@@ -21,8 +21,8 @@ from ansible.errors import AnsibleError
 from ....module_utils.reconcile.context import OFFER
 from ...common.cluster.host_nodes import InventoryHost, NodeIndex, node_index
 from ...common.files import once_per_run
-from ...common.host_notes import HostNotes
 from ...common.report.results import UNREACHABLE, error_of
+from ...common.run_store import HostNotes
 from ...common.runtime.delegation import as_delegate
 from ...common.runtime.private_names import task_of
 from ...common.runtime.task_result import shown_as_skipped

@@ -17,11 +17,11 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ...common.host_notes import HostNotes
 from ...common.node.run_addresses import OPTION, SHOWN_BY_HOSTS, hosts_option, node_hosts
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
+from ...common.run_store import HostNotes
 from ...common.runtime.private_names import task_of
 from ...common.selection.host_pattern import hosts_beyond_limit
 from ...common.terminal import show_warning

@@ -13,10 +13,10 @@ from typing import Any
 
 from ansible import context
 
-from ...common.host_notes import HostNotes
 from ...common.node.membership import WITHOUT_NODE
 from ...common.node.role_task import take_notes
 from ...common.report.output import print_report, show_report
+from ...common.run_store import HostNotes
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.failed_exit import exit_with_error
 from ...common.runtime.running_playbook import RunState, add_last_statistics

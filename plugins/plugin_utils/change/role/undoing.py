@@ -15,10 +15,10 @@ from typing import Any
 
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.state_dir import DEFAULT_PATH
-from ...common.host_notes import HostNotes
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.repeats import alike_on_all_nodes
 from ...common.report.results import error_of
+from ...common.run_store import HostNotes
 from ...common.runtime.private_names import task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.runtime.time_limit import NodeTimeout

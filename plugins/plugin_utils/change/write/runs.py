@@ -16,7 +16,7 @@ from ansible.errors import AnsibleError
 
 from ....module_utils.stored.format import StateError
 from ...common.files import REPORTS, once_per_run
-from ...common.host_notes import HostNotes
+from ...common.run_store import HostNotes
 from ...common.terminal import show_warning
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables

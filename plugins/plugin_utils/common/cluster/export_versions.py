@@ -15,7 +15,7 @@ from ....module_utils.cluster.versions import STAMPED, Versions, pack, unpack, v
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import SNAPSHOT_VERSIONS
 from ..files import sha256_in_name, write_private
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 
 _VERSIONS, _STAMPS = HostNotes("object-versions"), HostNotes("stamps")
 

@@ -15,7 +15,7 @@ import ansible.constants as C
 
 from ....module_utils.cluster.node_addresses import NodeAddresses
 from ..files import once_per_run
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 from ..variables.settings import Variables
 from .file import load_items, no_garbage_collection
 

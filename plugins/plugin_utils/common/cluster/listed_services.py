@@ -11,7 +11,7 @@ from typing import Any
 
 from ....module_utils.cluster.kept_fields import SERVICE_LABEL
 from ....module_utils.cluster.lenient import namespace_of, value_at
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 
 _DESELECTED = HostNotes("listed-services")
 

@@ -13,7 +13,7 @@ from ....module_utils.pods.cluster_pods import ClusterPods
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import CLUSTER_PODS
 from ..files import sha256_in_name, write_private
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 
 #: The cluster files that this run has read, by their checksums.
 _FILES = HostNotes("cluster-files")

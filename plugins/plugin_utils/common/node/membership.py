@@ -16,9 +16,9 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 
 from ..cluster.host_nodes import IDENTITIES, is_decision, node_candidates, node_index
-from ..host_notes import HostNotes
 from ..report.host_ranges import compact_hosts
 from ..report.results import error_of
+from ..run_store import HostNotes
 from ..runtime.failed_exit import exit_with_error
 from ..runtime.private_names import remove_sent_files, task_of
 from ..runtime.python import run_on_node

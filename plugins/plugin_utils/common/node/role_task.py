@@ -15,8 +15,8 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
 from ..arguments import given_options
-from ..host_notes import HostNotes
 from ..report.host_ranges import compact_hosts
+from ..run_store import HostNotes
 from ..variables.option_variables import replacing_options
 
 _NOTES = HostNotes("step-notes")

@@ -20,7 +20,7 @@ from ....module_utils.cluster.lenient import value_at
 from ..cluster.host_nodes import InventoryHost, is_named, node_index
 from ..cluster.saved_pods import saved_cluster_pods
 from ..files import once_per_run
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 from ..runtime.private_names import play_id
 from ..selection.host_pattern import hosts_beyond_limit
 from ..variables.settings import Variables

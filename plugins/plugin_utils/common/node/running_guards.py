@@ -11,7 +11,7 @@ from __future__ import annotations
 import time
 from collections.abc import Container
 
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 
 #: Start and length of the guard of each host that has written its rules, and has neither failed nor been confirmed.
 RUNNING_GUARDS = HostNotes("running-guards")

@@ -16,7 +16,7 @@ from ansible.utils.color import stringc
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 from ..runtime.awx import is_under_runner
 from ..runtime.private_names import display_lock
 from ..runtime.task_result import masked

@@ -13,7 +13,7 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 
 from ..files import write_private
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 from ..variables.settings import Variables
 from .results import results_folder
 

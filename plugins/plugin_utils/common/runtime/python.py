@@ -11,7 +11,7 @@ from typing import Any
 from ansible.errors import AnsibleError
 
 from ....module_utils.commands.module_exit import WARNINGS
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 from .code import OUR_MODULES, run_from_archive
 from .interpreters import NEEDED, Interpreters, read_interpreters, search_command
 

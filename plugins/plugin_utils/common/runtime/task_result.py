@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from ansible.release import __version__ as ansible_version
 
-from ..host_notes import HostNotes
+from ..run_store import HostNotes
 
 _VERSION = tuple(int(part) for part in ansible_version.split(".")[:2])
 #: Since this version, callbacks get results in which each value of a vault is masked, also inside names and paths.

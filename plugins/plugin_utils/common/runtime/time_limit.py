@@ -21,8 +21,8 @@ from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail
 
-from ..host_notes import HostNotes
 from ..node.running_guards import RUNNING_GUARDS, Patience
+from ..run_store import HostNotes
 from ..terminal import show_warning
 from ..variables.resolver import given_value
 from ..variables.settings import Variables
