@@ -12,7 +12,6 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
@@ -48,12 +47,12 @@ from ..plugin_utils.common.cluster.host_nodes import node_candidates
 from ..plugin_utils.common.cluster.pod_names import name_endpoints
 from ..plugin_utils.common.cluster.reduce import ReducedFile, reduce_files
 from ..plugin_utils.common.cluster.sources import find_on_controller
-from ..plugin_utils.common.files import once_per_run
 from ..plugin_utils.common.node.mapped_pods import MappedPods
 from ..plugin_utils.common.node.membership import find_candidates
 from ..plugin_utils.common.node.selected_pods import SelectedPods
 from ..plugin_utils.common.report.pending import FINISHED
 from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
+from ..plugin_utils.common.run_store import once_per_run, run_folder
 from ..plugin_utils.common.runtime.python import run_on_node
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.vault import use_vault_passwords
@@ -178,7 +177,7 @@ class ActionModule(ActionBase):
         log, tolerance = arguments["snapshot"].get("changes"), arguments["tolerance"]
         request = request._replace(keep_state=arguments["collect"])
         if log and not any(params["saves"] or params["remote_src"] for params in request.modules.values()):
-            shared_file = os.path.join(C.DEFAULT_LOCAL_TMP, f"{os.path.basename(log)}.recent")
+            shared_file = os.path.join(run_folder(), f"{os.path.basename(log)}.recent")
             recent = read_recent(log, shared_file, time.monotonic() - tolerance)
             audit = partial(audit_with_changes, ask=self._ask, recent=recent, tolerance=tolerance)
             results, request = audit_with_labels(request, audit, log, arguments["snapshot"].get("workloads", ""))
@@ -221,7 +220,7 @@ class ActionModule(ActionBase):
         params = json.loads(json.dumps(checked.validated_parameters, default=str))
         paths, source = params["cluster"], None
         if paths and not params["remote_src"]:
-            source = reduce_files(find_on_controller(self, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)
+            source = reduce_files(find_on_controller(self, "cluster", paths), run_folder(), display.vv)
             request.clusters[source.sha256] = read_file(source.path)
             params.update(MappedPods(params, source.path).arguments())
             params["node_candidates"] = self._candidates(source.path, params)
@@ -271,7 +270,7 @@ def _keep(host: str, request: AuditRequest, snapshot: str) -> None:
     collected = Collected(list(map(decompress, request.states)), list(request.starts), request.entries(),
                           request.problem)
     if collected.changes:
-        collected.services = once_per_run(C.DEFAULT_LOCAL_TMP, "services digest", [snapshot],
+        collected.services = once_per_run("services digest", [snapshot],
                                           lambda _name: services_digest(load_items(snapshot)))
     keep_node(host, next(iter(request.modules.values()))["node_name"] or host, collected)
 

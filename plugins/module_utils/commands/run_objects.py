@@ -29,7 +29,7 @@ def objects_of_run(node: NodeState, definition: ModuleDefinition[ModuleOptions],
     if definition.has_services and may_be_followed(task):
         followed = input_for_check(state_dir, definition.name, node, task.cluster_read_at)
         if (objects := followed.merged(task, [])) is not None:
-            return RunObjects(objects, has_earlier_run=True, is_followed=True, are_current=not followed.warning)
+            return RunObjects(objects, has_earlier_run=True, is_followed=True)
     return _with_last_run(task, params, definition.has_services)
 
 

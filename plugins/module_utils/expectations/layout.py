@@ -69,8 +69,6 @@ class RunObjects(NamedTuple):
     #: Whether the run writes the rules of Services, and their old objects are unknown.
     lacks_old_objects: bool = False
     is_followed: bool = False
-    #: Whether a follower has them from a watch that works.
-    are_current: bool = False
 
 
 def is_within(network: str, networks: Iterable[str]) -> bool:

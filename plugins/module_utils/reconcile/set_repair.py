@@ -4,7 +4,7 @@
 """The part of a plan that repairs the sets of nftables which crash older versions of nft.
 
 A set does not tell who has created it. One that may belong to kube-proxy or Felix stays: their own nft can read it.
-A repair affects no packet. So it is not part of a plan's hash, and a plan of an earlier release stays valid.
+A repair affects no packet. So it is not part of a plan's hash.
 """
 
 from __future__ import annotations

@@ -5,16 +5,13 @@
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import os
-import pickle
 import re
 import tempfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TypeVar
 
 import ansible.constants as C
 
@@ -27,7 +24,6 @@ COLLECTION = Path(__file__).resolve().parents[3]
 REPORTS = ".nodenet"
 _GITIGNORE = "# The reports of metal.nodenet have the addresses and rules of your cluster.\n*\n"
 
-_Value = TypeVar("_Value")
 _snapshot_name = re.compile(r"cluster-([0-9a-f]{64})\.json\.gz").fullmatch
 
 
@@ -91,36 +87,3 @@ def file_errors(option: str) -> Iterator[None]:
         yield
     except OSError as error:
         raise ClusterFileError(f"{option}: {error.filename or 'a file'}: {error.strerror or error}") from None
-
-
-def once_per_run(folder: str, purpose: str, paths: Iterable[str], compute: Callable[[str], _Value]) -> _Value:
-    """Return what is computed from files. The first caller computes it while the others wait.
-
-    ``folder``: Ansible's private directory for this run, which all forks share. ``compute`` gets an unused path in it,
-    and runs again if a file is replaced. Raises its ``ClusterFileError`` in all callers.
-    """
-    identity = "\0".join([purpose, *map(_identity, paths)])
-    name = os.path.join(folder, "nodenet-" + hashlib.sha256(identity.encode(errors="surrogateescape")).hexdigest())
-    result: _Value | ClusterFileError
-    with file_errors("cluster"), open(name + ".lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if os.path.exists(name + ".result"):
-            with open(name + ".result", "rb") as file:
-                result = pickle.load(file)
-        else:
-            try:
-                result = compute(name)
-            except ClusterFileError as error:
-                result = error
-            write_private(name + ".result", pickle.dumps(result))
-    if isinstance(result, ClusterFileError):
-        raise result
-    return result
-
-
-def _identity(path: str) -> str:
-    try:
-        status = os.stat(path)
-    except OSError as error:
-        raise ClusterFileError(f"cluster: {path} cannot be read: {error}") from None
-    return f"{os.path.realpath(path)}\0{status.st_mtime_ns}\0{status.st_size}\0{status.st_ino}"

@@ -14,12 +14,11 @@ import zlib
 from collections.abc import Mapping
 from typing import Any
 
-import ansible.constants as C
-
 from ...module_utils.messages import short_repr
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import PLAN_VALUE
 from .files import write_private
+from .run_store import run_folder
 
 #: The statistic that has the value.
 STATISTIC = "nodenet_review_plan"
@@ -76,7 +75,7 @@ def plan_file(given: str) -> str:
         return given
     if value in _PROBLEMS:
         raise ValueError(f"nodenet_plan: {_PROBLEMS[value]}")
-    path = os.path.join(C.DEFAULT_LOCAL_TMP, f"plan-{hashlib.sha256(value.encode()).hexdigest()}", STATISTIC)
+    path = os.path.join(run_folder(), f"plan-{hashlib.sha256(value.encode()).hexdigest()}", STATISTIC)
     if not os.path.exists(path):
         try:
             plan = PLAN_VALUE.read(content_of(value), "nodenet_plan")["plan"]
@@ -91,4 +90,4 @@ def plan_file(given: str) -> str:
 
 def name_of_plan(path: str) -> str:
     """Return what messages call a result of ``plan_file``."""
-    return STATISTIC if path.startswith(C.DEFAULT_LOCAL_TMP) and os.path.basename(path) == STATISTIC else path
+    return STATISTIC if path.startswith(run_folder()) and os.path.basename(path) == STATISTIC else path

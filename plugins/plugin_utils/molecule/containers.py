@@ -14,12 +14,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, TypeVar
 
-import ansible.constants as C
 from ansible.utils.display import Display
 
 from ...module_utils.system.unit_texts import HEAL_TIMER
 from ..common.cluster.reduce import reduce_files
 from ..common.files import COLLECTION
+from ..common.run_store import run_folder
 from .checkout import TIME_LIMIT, Checkout, read_json
 from .command_client import run_in_container
 from .isolation import CONTAINER_FILES, write_json
@@ -142,7 +142,7 @@ class Containers:
     def write_proxy_rules(self, stand_ins: Mapping[str, Mapping[str, Any]]) -> None:
         """Do what kube-proxy does on the Nodes that keep it, each with its options."""
         if stand_ins:
-            export = reduce_files(self._head.settings.cluster, C.DEFAULT_LOCAL_TMP, Display().vv)
+            export = reduce_files(self._head.settings.cluster, run_folder(), Display().vv)
             shutil.copy(export.path, self._shared / _EXPORT)
         on_each(stand_ins, lambda node: self.run(
             node, *stand_in_command(stand_ins[node], f"{_SHARED}/{_EXPORT}"),

@@ -11,8 +11,6 @@ import tempfile
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-import ansible.constants as C
-
 from ...module_utils.cluster.kinds import ALL_PODS, FROM_EMPTY_LIST, kinds_read, markers, with_markers, without_markers
 from ...module_utils.cluster.reduce import has_calico
 from ...module_utils.pods.cluster_pods import ClusterPods
@@ -26,6 +24,7 @@ from ..common.cluster.reduce import compress, reduce_objects
 from ..common.cluster.saved_pods import save_cluster_pods
 from ..common.cluster.selection import select
 from ..common.files import file_errors, write_private
+from ..common.run_store import run_folder
 from ..common.runtime.private_names import loader_of
 from ..common.runtime.templating import as_text
 from ..common.runtime.vault import use_vault_passwords
@@ -68,7 +67,7 @@ class PreviewInput:
 
     def __init__(self, sources: ManifestSources) -> None:
         self._sources = sources
-        self.folder = tempfile.mkdtemp(prefix="nodenet-preview-", dir=C.DEFAULT_LOCAL_TMP)
+        self.folder = tempfile.mkdtemp(prefix="nodenet-preview-", dir=run_folder())
 
     def read_manifests(self, api: Mapping[str, Any] | None) -> None:
         """Read the manifests. ``api``: that option, if it is the source of the cluster."""

@@ -12,9 +12,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-import ansible.constants as C
-
 from ....module_utils.text_enum import TextEnum
+from ...common.run_store import run_folder
 from . import records
 from .records import BatchBegun, BatchRecord, JournalRecord, Resumed, RollbackTried, Stopped, Told
 
@@ -83,4 +82,4 @@ def _read(name: str) -> list[JournalEntry]:
 
 
 def _path(name: str) -> Path:
-    return Path(C.DEFAULT_LOCAL_TMP, name)
+    return Path(run_folder(), name)

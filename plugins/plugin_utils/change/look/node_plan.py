@@ -10,14 +10,13 @@ from datetime import datetime, timezone
 from functools import partial
 from typing import Any, NamedTuple
 
-import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.reconcile.result import OBSTACLE
-from ...common.files import once_per_run
 from ...common.report.groups import module_result
 from ...common.report.results import OUTLOOK, error_of, recordable
+from ...common.run_store import once_per_run
 from ..pin.stale import other_writes
 from ..records.host_changes import HostChanges
 from .host_settings import HostSettings
@@ -61,7 +60,7 @@ def compare_input(settings: HostSettings) -> None:
     # If the plan has no snapshot or the host has no node_cluster, only the hashes of the node's changes are compared.
     if not (plan and file and plan.has_snapshot and plan.pins_objects(settings.host)):
         return
-    if problem := once_per_run(C.DEFAULT_LOCAL_TMP, f"input of {settings.window.plan_name} {plan.created}", [file.path],
+    if problem := once_per_run(f"input of {settings.window.plan_name} {plan.created}", [file.path],
                                lambda _path: plan.input_problem(file._asdict())):
         raise HostRefusedError(problem + settings.window.about_play(settings.host))
 

@@ -13,13 +13,11 @@ from collections import defaultdict
 from contextlib import suppress
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 
 from ....module_utils.cluster.file import ClusterFileError
 from ...common.cluster.host_nodes import NodeIndex, node_index
-from ...common.files import once_per_run
-from ...common.run_store import HostNotes
+from ...common.run_store import HostNotes, once_per_run
 from ...common.runtime.private_names import play_id, task_of, variables_in_play
 from ...common.runtime.templating import with_variables
 from ...common.selection.destinations import LOCAL, Destination, read_destination
@@ -43,7 +41,7 @@ def note_machines(action: Any, variables: Variables, cluster_file: str = "") -> 
         known = json.loads(_DESTINATIONS.get("") or "{}")
         _DESTINATIONS.add("", json.dumps({**known, **_destinations(action, variables)}))
 
-    once_per_run(C.DEFAULT_LOCAL_TMP, f"destinations {play_id(task_of(action).get_play())}", (), note)
+    once_per_run(f"destinations {play_id(task_of(action).get_play())}", (), note)
     _CLUSTERS.add(str(variables.raw["inventory_hostname"]), cluster_file)
 
 

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 
 from ....module_utils.cluster.file import ClusterFileError
@@ -21,8 +20,8 @@ from ...common.cluster.node_cluster import warn_if_replaced
 from ...common.cluster.overlaps import find_overlaps, read_ranges
 from ...common.cluster.reading import save_node_cluster, save_snapshot
 from ...common.cluster.reduce import ReducedFile
-from ...common.files import once_per_run
 from ...common.report.output import show
+from ...common.run_store import once_per_run
 from ...common.terminal import show_warning
 from ...common.variables.references import References
 from ...common.variables.settings import SOURCE_VARIABLES, Variables, role_variables
@@ -59,7 +58,7 @@ class ClusterFacts(NamedTuple):
             return cls(kinds.count("Service"), has_calico(items), overlaps, has_ipv6)
 
         path = file.path if file else ""
-        return once_per_run(C.DEFAULT_LOCAL_TMP, "facts", [path], read) if path else cls()
+        return once_per_run("facts", [path], read) if path else cls()
 
 
 def reads_node_cluster(variables: Variables, modules: Iterable[str]) -> bool:
@@ -91,11 +90,11 @@ def read_snapshot(action: Any, variables: Variables, window: Window | None, fold
         if snapshot:
             line = printable(f"{snapshot['services']} services, sha256 {snapshot['sha256']}: {snapshot['path']}")
             # With current endpoints, each batch reads the cluster again.
-            once_per_run(C.DEFAULT_LOCAL_TMP, line, (), lambda _path: show(line))
+            once_per_run(line, (), lambda _path: show(line))
         return dict(snapshot)
 
     has_checks = not given.keys().isdisjoint({_CHECK, "nodenet_select"})
-    snapshot = once_per_run(C.DEFAULT_LOCAL_TMP, f"snapshot {occasion} {given!r}", (), read)
+    snapshot = once_per_run(f"snapshot {occasion} {given!r}", (), read)
     if "error" in snapshot:
         raise AnsibleActionFail(snapshot["error"])
     return snapshot

@@ -16,15 +16,14 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import ansible.constants as C
 from ansible import context
 from ansible.errors import AnsibleActionFail
 
 from ....module_utils.state_dir import DEFAULT_PATH
 from ...common.cluster.reduce import ReducedFile
-from ...common.files import once_per_run
 from ...common.node.rule_request import ModuleCluster, module_cluster
 from ...common.report.results import CHANGES
+from ...common.run_store import once_per_run
 from ...common.runtime.private_names import task_of
 from ...common.runtime.templating import as_text
 from ...common.runtime.time_limit import NodeTimeout
@@ -204,7 +203,7 @@ class HostEntry:
             return json.dumps(given_batch_sizes(self.given, self._task.get_play().hosts, is_of_play))
 
         sizes: list[int | str] | None = json.loads(
-            once_per_run(C.DEFAULT_LOCAL_TMP, f"{SERIAL} {self._record.review}", (), read))
+            once_per_run(f"{SERIAL} {self._record.review}", (), read))
         return sizes
 
     def settings(self, reads_source: bool = True) -> HostSettings:

@@ -13,17 +13,16 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-import ansible.constants as C
 from ansible import context
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
 from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ...common.cluster.selection import IGNORED_BY_FOLLOW
-from ...common.files import once_per_run
 from ...common.node.membership import NO_NODE
 from ...common.report.groups import ModuleResult
 from ...common.report.results import UNREACHABLE
+from ...common.run_store import once_per_run
 from ...common.runtime.private_names import hide_source, play_id, task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.runtime.time_limit import TIMED_OUT, set_timeout
@@ -119,7 +118,7 @@ class HostLook:
         finish_earlier_uses(self._play, waits=self._is_check)
         if is_real_command and not self._request.plan_name:
             record.command = self._request.command
-            once_per_run(C.DEFAULT_LOCAL_TMP, f"result {record.review}", (), self._begin_result)
+            once_per_run(f"result {record.review}", (), self._begin_result)
         stop_unless_allowed(self._host, JournalStep.LOOK, self._task)
         if entry.makes_plan and not self._request.plan_name:
             remove_last_review(self._variables, self._request.role, entry.folder)

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 
 from ...common.cluster.host_nodes import is_named
 from ...common.node.membership import lacks_node, note_host
 from ...common.node.rule_request import module_cluster
+from ...common.run_store import run_folder
 from ...common.runtime.time_limit import NodeTimeout, set_timeout
 from ...common.terminal import show_warning
 from ...common.variables.kubespray import kubespray_node_name
@@ -59,7 +59,7 @@ def _gets_nothing_without_modules(action: Any, variables: Variables) -> bool:
 
 def with_export(action: Any, variables: Variables) -> tuple[Variables, Any]:
     """Return the variables and the option ``cluster`` for a use without modules. Raises ``AnsibleActionFail``."""
-    if snapshot := read_snapshot(action, variables, None, C.DEFAULT_LOCAL_TMP, "Nodes"):
+    if snapshot := read_snapshot(action, variables, None, run_folder(), "Nodes"):
         variables = variables.with_values({"node_cluster": [snapshot["path"]]})
     return variables, cluster_option(KUBE_PROXY, variables)
 

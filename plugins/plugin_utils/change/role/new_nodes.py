@@ -15,14 +15,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 
 from ....module_utils.reconcile.context import OFFER
 from ...common.cluster.host_nodes import InventoryHost, NodeIndex, node_index
-from ...common.files import once_per_run
 from ...common.report.results import UNREACHABLE, error_of
-from ...common.run_store import HostNotes
+from ...common.run_store import HostNotes, once_per_run
 from ...common.runtime.delegation import as_delegate
 from ...common.runtime.private_names import task_of
 from ...common.runtime.task_result import shown_as_skipped
@@ -100,7 +98,7 @@ def other_nodes(action: Any, variables: Variables, settings: HostSettings, revie
     """Return that option for a new node; None if it would change nothing."""
     path, is_in_step = _export_path(settings), not free_strategy(task_of(action).get_play())
     turn = variables.raw["ansible_play_batch"][0] if is_in_step else settings.host
-    option = once_per_run(C.DEFAULT_LOCAL_TMP, f"other nodes {review} {turn} {path}", (),
+    option = once_per_run(f"other nodes {review} {turn} {path}", (),
                           lambda _path: _Cluster(action, variables, path).as_option())
     has_values = any(offer["values"] for offer in option["offers"].values())
     return option if has_values or option["unread"] or noted_offer(settings.host)["is_provisional"] else None

@@ -9,14 +9,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 
 from ....module_utils.cluster.file import ClusterFileError
 from ...common.cluster.host_nodes import node_candidates
 from ...common.cluster.reduce import ReducedFile
 from ...common.expected.host_entries import host_entries
-from ...common.files import once_per_run
+from ...common.run_store import once_per_run
 from ...common.runtime.private_names import play_id, task_of
 from ...common.variables.expect_variables import read_expectations, requested_entry
 from ...common.variables.host_variables import variables_by_host
@@ -39,7 +38,7 @@ def with_other_hosts(action: Any, variables: Variables, settings: HostSettings) 
         return expectations
     play = play_id(task_of(action).get_play())
     return expectations._replace(hosts=once_per_run(
-        C.DEFAULT_LOCAL_TMP, f"witnesses {play}", (),
+        f"witnesses {play}", (),
         lambda _path: [OtherHost(*plain(host)) for host in _read_hosts(variables, settings.export)]))
 
 

@@ -11,12 +11,11 @@ from collections.abc import Collection, Mapping
 from contextlib import suppress
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 
 from ....module_utils.stored.format import StateError
-from ...common.files import REPORTS, once_per_run
-from ...common.run_store import HostNotes
+from ...common.files import REPORTS
+from ...common.run_store import HostNotes, once_per_run
 from ...common.terminal import show_warning
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
@@ -68,7 +67,7 @@ def runs_of_role() -> dict[str, list[str]]:
 
 def _own_id(command: str) -> str:
     """Return the id of the running command. All writes of one ``ansible-playbook`` share it."""
-    return once_per_run(C.DEFAULT_LOCAL_TMP, f"id of the command {command == ROLLBACK}", (), lambda _path: new_run_id())
+    return once_per_run(f"id of the command {command == ROLLBACK}", (), lambda _path: new_run_id())
 
 
 def enter_command(folder: str, command: str) -> None:

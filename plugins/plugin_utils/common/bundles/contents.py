@@ -11,13 +11,11 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import NamedTuple, NoReturn
 
-import ansible.constants as C
-
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.files.content import InputFile, is_special
 from ....module_utils.messages import printable
 from ....module_utils.node_state.saved_names import UNKNOWN, split_name
-from ..files import once_per_run
+from ..run_store import once_per_run
 from ..runtime.vault import decrypted, decrypted_path
 from .archive import is_archive, is_hidden, unpack_archive
 from .layouts import LAYOUTS, OBJECTS, has_objects_name, is_bundle_archive
@@ -96,4 +94,4 @@ def _directory(top: str) -> Iterator[tuple[str, str]]:
 
 def _archive(path: str) -> dict[str, str]:
     archive = decrypted(InputFile(path, path))
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "archive", [path], partial(unpack_archive, archive))
+    return once_per_run("archive", [path], partial(unpack_archive, archive))

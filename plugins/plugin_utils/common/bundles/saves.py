@@ -10,8 +10,6 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-import ansible.constants as C
-
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.files.content import InputError, InputFile, read_text
 from ....module_utils.node_state.saved_names import (
@@ -24,7 +22,7 @@ from ....module_utils.node_state.saved_names import (
 )
 from ..cluster.nodes import describe_nodes, internal_ip
 from ..cluster.sources import objects_in
-from ..files import once_per_run
+from ..run_store import once_per_run
 from ..runtime.vault import decrypted
 from .contents import Member, has_members, members_of
 from .layouts import ADDRESSES, HOSTNAME, OBJECTS
@@ -102,7 +100,7 @@ def _nodes(source: str) -> tuple[dict[str, list[Member]], bool]:
         _add_unknown(nodes, members)
         return nodes, any(one.bundle for one in members) or (not nodes and _is_export(source, members))
 
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "nodes", [source], index)
+    return once_per_run("nodes", [source], index)
 
 
 def _add_unknown(nodes: dict[str, list[Member]], members: Sequence[Member]) -> None:

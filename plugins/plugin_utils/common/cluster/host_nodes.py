@@ -11,11 +11,8 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
-import ansible.constants as C
-
 from ....module_utils.cluster.node_addresses import NodeAddresses
-from ..files import once_per_run
-from ..run_store import HostNotes
+from ..run_store import HostNotes, once_per_run
 from ..variables.settings import Variables
 from .file import load_items, no_garbage_collection
 
@@ -126,7 +123,7 @@ def node_candidates(cluster_file: str, node_name: object, variables: Variables, 
 
 def node_index(cluster_file: str) -> NodeIndex:
     """Return the Nodes of a reduced file. Raises ``ClusterFileError``."""
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "nodes", [cluster_file], lambda _name: _read_index(cluster_file))
+    return once_per_run("nodes", [cluster_file], lambda _name: _read_index(cluster_file))
 
 
 def _read_index(cluster_file: str) -> NodeIndex:

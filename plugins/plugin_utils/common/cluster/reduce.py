@@ -23,7 +23,8 @@ from ....module_utils.cluster.reduce import compress_items, is_proxy_config, pro
 from ....module_utils.felix.options import PARAMETERS
 from ....module_utils.messages import one_line
 from ....module_utils.pods.cluster_pods import ClusterPods
-from ..files import once_per_run, sha256_in_name, sha256_of, write_private
+from ..files import sha256_in_name, sha256_of, write_private
+from ..run_store import once_per_run
 from ..runtime.vault import decrypted_path
 from ..terminal import show_warning
 from .export_versions import note_versions
@@ -54,8 +55,8 @@ def reduce_files(sources: Sequence[str], folder: str, log: Callable[[str], None]
 
     ``folder``: see ``once_per_run``. Raises ``ClusterFileError``.
     """
-    return once_per_run(folder, "reduced", find_files(sources),
-                        lambda name: ReducedFile(f"{name}.json.gz", _create(sources, f"{name}.json.gz", log)))
+    return once_per_run("reduced", find_files(sources),
+                        lambda name: ReducedFile(f"{name}.json.gz", _create(sources, f"{name}.json.gz", log)), folder)
 
 
 def reduce_objects(items: list[Any]) -> list[Any]:

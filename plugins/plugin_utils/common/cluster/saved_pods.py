@@ -16,7 +16,7 @@ from ..files import sha256_in_name, write_private
 from ..run_store import HostNotes
 
 #: The cluster files that this run has read, by their checksums.
-_FILES = HostNotes("cluster-files")
+_FILES = HostNotes("files-by-checksum")
 
 
 def index_path(cluster_file: str) -> Path:

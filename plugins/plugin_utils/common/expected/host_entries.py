@@ -9,12 +9,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 
 from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import ExpectationRequest, RequestedEntry, as_json, from_json
-from ..files import once_per_run
+from ..run_store import once_per_run
 from ..runtime.private_names import play_id, task_of
 from ..variables.entry_lists import EXPECT
 from ..variables.expect_variables import read_expectations, requested_entry
@@ -33,7 +32,7 @@ def host_entries(action: Any, variables: Variables,
     if len(variables.raw.get("ansible_play_hosts_all", ())) < 2:
         return requested, []
     play = play_id(task_of(action).get_play())
-    of_play = once_per_run(C.DEFAULT_LOCAL_TMP, f"expectations {play}", (), lambda _path: _entries_of_play(variables))
+    of_play = once_per_run(f"expectations {play}", (), lambda _path: _entries_of_play(variables))
     return requested, [entry for entry in of_play if entry not in own]
 
 

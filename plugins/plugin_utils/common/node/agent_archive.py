@@ -15,11 +15,10 @@ import zipfile
 import zlib
 from collections.abc import Iterator
 
-import ansible.constants as C
-
 from ....module_utils.code_archive import PACKAGE
 from ....module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
-from ..files import COLLECTION, once_per_run
+from ..files import COLLECTION
+from ..run_store import once_per_run
 
 _PLUGINS = str(COLLECTION / "plugins")
 #: Operators start the agent with ``python3``, which may be older than the Python of the modules and units.
@@ -68,17 +67,17 @@ def agent_archive() -> tuple[bytes, str]:
 
 def archive_sha256() -> str:
     """Return the hash of the archive of this run. All its tasks use one archive, even if a file is edited meanwhile."""
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "code hash", (), lambda _name: hashlib.sha256(_of_run()).hexdigest())
+    return once_per_run("code hash", (), lambda _name: hashlib.sha256(_of_run()).hexdigest())
 
 
 def archive_as_text() -> str:
     """Return the archive of this run in the form for the module ``_run_code``."""
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "code as text", (),
+    return once_per_run("code as text", (),
                         lambda _name: base64.b64encode(zlib.compress(_of_run())).decode())
 
 
 def _of_run() -> bytes:
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "code", (), lambda _name: agent_archive()[0])
+    return once_per_run("code", (), lambda _name: agent_archive()[0])
 
 
 def _files() -> Iterator[tuple[str, bytes]]:

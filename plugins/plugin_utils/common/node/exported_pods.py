@@ -9,8 +9,6 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-import ansible.constants as C
-
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.expectations.expectation import Expectation, as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
@@ -20,7 +18,7 @@ from ....module_utils.pods.selection import ANY_POD, SelectedPod, selected_pods
 from ..cluster.file import load_items, no_garbage_collection
 from ..cluster.reduce import ReducedFile
 from ..cluster.saved_pods import saved_cluster_pods
-from ..files import once_per_run
+from ..run_store import once_per_run
 
 
 class ExportedPods(NamedTuple):
@@ -56,7 +54,7 @@ class ExportedPods(NamedTuple):
             with no_garbage_collection():
                 return cls.of(ClusterLayout(load_items(file.path), pods.nodes), pods, file.pod_names)
 
-        return once_per_run(C.DEFAULT_LOCAL_TMP, "pods", [file.path], read)
+        return once_per_run("pods", [file.path], read)
 
     def needed_by(self, expectations: Iterable[Expectation], nodes: Sequence[str],
                   clients: Mapping[str, Sequence[SelectedPod]]) -> dict[str, Any]:

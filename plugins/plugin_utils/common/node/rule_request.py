@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
@@ -26,6 +25,7 @@ from ..cluster.host_nodes import node_candidates
 from ..cluster.pod_names import name_endpoints
 from ..cluster.reduce import ReducedFile, reduce_files
 from ..cluster.sources import find_on_controller
+from ..run_store import run_folder
 from ..runtime.private_names import task_of
 from ..runtime.transfer import ensure_on_node, remote_state_dir
 from ..variables.option_variables import rewrite_messages
@@ -107,7 +107,7 @@ def module_cluster(action: Any, variables: Variables, options: Options) -> Modul
     if not (is_read and values.get("cluster")) or boolean(values.get("remote_src"), strict=False):
         return None
     try:
-        file = reduce_files(find_on_controller(action, "cluster", values["cluster"]), C.DEFAULT_LOCAL_TMP, display.vv)
+        file = reduce_files(find_on_controller(action, "cluster", values["cluster"]), run_folder(), display.vv)
         is_own_host = not task_of(action).delegate_to and not values.get("saves")
         return ModuleCluster(file, node_candidates(file.path, values.get("node_name"), variables, is_own_host))
     except ClusterFileError as error:

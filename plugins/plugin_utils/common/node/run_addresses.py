@@ -11,7 +11,6 @@ from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_dict, check_type_list
 
@@ -19,8 +18,7 @@ from ....module_utils.agent.own_entries import has_filter
 from ....module_utils.cluster.lenient import value_at
 from ..cluster.host_nodes import InventoryHost, is_named, node_index
 from ..cluster.saved_pods import saved_cluster_pods
-from ..files import once_per_run
-from ..run_store import HostNotes
+from ..run_store import HostNotes, once_per_run
 from ..runtime.private_names import play_id
 from ..selection.host_pattern import hosts_beyond_limit
 from ..variables.settings import Variables
@@ -53,7 +51,7 @@ def node_hosts(options: Mapping[str, Any], cluster_file: str, task: Any, variabl
         return list(_hosts_with_addresses(task, variables))
     if not has_filter(options):
         return None
-    return once_per_run(C.DEFAULT_LOCAL_TMP, f"joining hosts {play_id(task.get_play())}", [cluster_file],
+    return once_per_run(f"joining hosts {play_id(task.get_play())}", [cluster_file],
                         lambda _path: [host for host in _hosts_in_play(task, variables)
                                        if _is_joining(host, cluster_file, variables)])
 
@@ -82,7 +80,7 @@ def _hosts_in_play(task: Any, variables: Variables) -> list[str]:
 
 
 def _hosts_with_addresses(task: Any, variables: Variables) -> dict[str, list[str]]:
-    return once_per_run(C.DEFAULT_LOCAL_TMP, f"addresses of hosts {play_id(task.get_play())}", (),
+    return once_per_run(f"addresses of hosts {play_id(task.get_play())}", (),
                         lambda _path: _listed_hosts(task, variables))
 
 
@@ -110,7 +108,7 @@ def _address_of_node(text: object) -> str:
 
 def exported_pods(cluster_file: str) -> list[str]:
     """Return the key ``pods``: one address of each small network. Raises ``ClusterFileError``."""
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "sample of pods", [cluster_file], lambda _path: _sample(cluster_file))
+    return once_per_run("sample of pods", [cluster_file], lambda _path: _sample(cluster_file))
 
 
 def _sample(cluster_file: str) -> list[str]:

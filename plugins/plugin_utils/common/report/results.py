@@ -12,7 +12,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 
 from ....module_utils.commands.module_exit import WRONG_CLUSTER
@@ -40,6 +39,7 @@ from ....module_utils.reconcile.result import (
 )
 from ....module_utils.reconcile.writer_change import WRITER_CHANGE
 from ..files import write_private
+from ..run_store import run_folder
 
 #: The first word of the message about a failed connection.
 UNREACHABLE = "unreachable"
@@ -65,7 +65,7 @@ SUSPICIOUS_INPUT = Code(
 
 def results_folder(path: str) -> Path:
     """Return the directory of the results. A relative path is below Ansible's temporary directory of this run."""
-    return Path(C.DEFAULT_LOCAL_TMP, os.path.expanduser(path))
+    return Path(run_folder(), os.path.expanduser(path))
 
 
 class Recorder:

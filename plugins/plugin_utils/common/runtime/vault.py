@@ -9,14 +9,14 @@ import os
 from functools import partial
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 from ansible.parsing.vault import AnsibleVaultFormatError, VaultLib, parse_vaulttext_envelope
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.files import limits
 from ....module_utils.files.content import VAULT_MAGIC, InputFile
-from ..files import once_per_run, write_private
+from ..files import write_private
+from ..run_store import once_per_run
 
 #: The passwords of this run. Only Ansible's loader has them, and the code that reads files gets no loader.
 _vault = VaultLib()
@@ -37,7 +37,7 @@ def decrypted(file: InputFile) -> InputFile:
     if not _vault.secrets:
         raise ClusterFileError(f"{file.title} is encrypted with Ansible Vault, but this run has no vault password. Add "
                                "--ask-vault-pass or --vault-password-file, or set ANSIBLE_VAULT_PASSWORD_FILE")
-    return file._replace(path=once_per_run(C.DEFAULT_LOCAL_TMP, "decrypted", [file.path], partial(_decrypt, file)))
+    return file._replace(path=once_per_run("decrypted", [file.path], partial(_decrypt, file)))
 
 
 def decrypted_path(path: str) -> str:

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleError
 
 from ....module_utils.audit.expected.records import TRACED, TRIED, ExpectationOrder, TracedEntries, TriedConnection
@@ -20,9 +19,9 @@ from ....module_utils.messages import one_line
 from ....module_utils.sender.pods import Source
 from ...common.cluster.reduce import ReducedFile
 from ...common.expected.host_entries import host_entries
-from ...common.files import once_per_run
 from ...common.node.exported_pods import ExportedPods, named_clients
 from ...common.node.mapped_pods import MappedPods
+from ...common.run_store import once_per_run
 from ...common.variables.settings import Variables
 
 
@@ -79,5 +78,5 @@ def _from_controller(order: TrialSet) -> Iterator[TriedConnection]:
 
     for entry in order.entries:
         for target in entry.targets:
-            yield from once_per_run(C.DEFAULT_LOCAL_TMP, f"try {entry.expectation.text} {target.connection('')}", (),
+            yield from once_per_run(f"try {entry.expectation.text} {target.connection('')}", (),
                                     run(order._replace(entries=[entry._replace(targets=[target])])))

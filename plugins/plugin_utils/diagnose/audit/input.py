@@ -8,14 +8,13 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-import ansible.constants as C
-
 from ....module_utils.cluster.listing import Listing
 from ....module_utils.cluster.reduce import has_calico
 from ...common.cluster.snapshot import Snapshot
 from ...common.cluster.time_limit import TimeLimit
 from ...common.cluster.workload_fields import CALICO_RESOURCES, ROUTING_RESOURCES, WORKLOAD_RESOURCES
 from ...common.files import file_errors
+from ...common.run_store import run_folder
 from ..workloads.api import read_workloads
 from ..workloads.store import store_workloads
 from .recorder import start_recorder
@@ -41,7 +40,7 @@ class AuditInput:
         if not self.options["record_changes"] or not self.listings:
             return ""
         with file_errors("record_changes"):
-            return start_recorder(C.DEFAULT_LOCAL_TMP, snapshot, self.options["api"], self.options["select"],
+            return start_recorder(run_folder(), snapshot, self.options["api"], self.options["select"],
                                   self.listings)
 
     def store_workloads(self, items: list[Any], selected: list[Any]) -> str:
@@ -56,4 +55,4 @@ class AuditInput:
             objects = [*(item for item in objects if item["kind"] != "Pod"),
                        *read_workloads(self.options["api"], resources, self.notes, self.limit)]
         with file_errors("workloads"):
-            return store_workloads(C.DEFAULT_LOCAL_TMP, objects, self.notes)
+            return store_workloads(run_folder(), objects, self.notes)

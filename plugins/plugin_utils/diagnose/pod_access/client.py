@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-import ansible.constants as C
-
+from ...common.run_store import run_folder
 from ...common.terminal import show_warning
 from ..background.client import BackgroundError, Remote
 from .keeper import Keeper
@@ -44,4 +43,4 @@ def delete_pods() -> None:
 
 
 def _keeper() -> Remote:
-    return Remote(C.DEFAULT_LOCAL_TMP, "nodenet-pods")
+    return Remote(run_folder(), "nodenet-pods")
