@@ -39,7 +39,5 @@ plugin_routing:
       action_plugin: metal.nodenet.packet_trace
     ipvs_cleanup:
       action_plugin: metal.nodenet.packet_trace
-    _prepare_node:
-      action_plugin: metal.nodenet._persist_rules
     node_agent:
       action_plugin: metal.nodenet.commit_guard

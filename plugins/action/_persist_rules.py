@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin of ``_persist_rules`` and, through ``meta/runtime.yml``, of ``_prepare_node``."""
+"""Action plugin of ``_persist_rules``."""
 
 from __future__ import annotations
 

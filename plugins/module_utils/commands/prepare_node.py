@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The module ``_prepare_node``: find missing commands, load br_netfilter, and set sysctls."""
+"""The work of the role prerequisites: find missing commands, load br_netfilter, and set sysctls."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ _MODULES_TEXT = "# Written by the role metal.nodenet.prerequisites.\nbr_netfilte
 
 @dataclass(frozen=True)
 class PrepareOptions(OptionTable):
-    """The options of the module ``_prepare_node``."""
+    """The variables of the role prerequisites, and what follows from those of the modules."""
 
     state: str = option("str", "present", choices=["present", "absent"])
     stage: str = option("str", ALONE, choices=[ALONE, BEFORE_RULES, AFTER_RULES])

@@ -24,7 +24,7 @@ from ...common.node.exported_pods import ExportedPods, named_clients, pool_netwo
 from ...common.node.mapped_pods import MappedPods
 from .host_settings import HostSettings
 
-#: The sysctls that decide about a connection, by the option of ``_prepare_node`` that switches them on.
+#: The sysctls that decide about a connection, by the option of ``prepare_node`` that switches them on.
 _SYSCTLS = {"ip_forward": ["net.ipv4.conf.all.forwarding"], "forwards_ipv6": ["net.ipv6.conf.all.forwarding"],
             "bridge_nf_call": [f"net.bridge.bridge-nf-call-{tool}" for tool in ("iptables", "ip6tables")]}
 _Options = Mapping[str, Any]

@@ -19,7 +19,7 @@ from ..judge.gate import Gate
 from ..pin.window import Window
 from ..pin.window_settings import WindowSettings
 
-#: The steps besides the modules and the stages of ``_prepare_node``.
+#: The steps besides the modules and the stages of ``prepare_node``.
 PERSISTENCE, FILE_REMOVAL, STOP_HEALING = "persistence", "file_removal", "stop_healing"
 
 

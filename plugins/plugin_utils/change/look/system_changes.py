@@ -72,7 +72,7 @@ def note_system_changes(modules: NodeModules) -> dict[str, Any]:
 
 def run_package_manager(modules: NodeModules, missing: Mapping[str, list[str]], packages: Sequence[str],
                         is_check: bool) -> dict[str, Any]:
-    """Return its result for what ``_prepare_node`` has found missing. An error is a failed result."""
+    """Return its result for what ``prepare_node`` has found missing. An error is a failed result."""
     task_vars, python = modules.steps.task_vars, modules.record.python
     if python:
         task_vars = with_interpreter(task_vars, task_of(modules.action).delegate_to, python)

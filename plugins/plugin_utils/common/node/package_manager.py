@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Installs the packages that ``_prepare_node`` has found missing, with ``ansible.builtin.package``."""
+"""Installs the packages that ``prepare_node`` has found missing, with ``ansible.builtin.package``."""
 
 from __future__ import annotations
 

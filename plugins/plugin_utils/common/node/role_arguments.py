@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The arguments of ``_prepare_node`` and ``_persist_rules``, from the variables of the roles.
+"""The arguments of ``prepare_node`` and ``_persist_rules``, from the variables of the roles.
 
 The functions raise ``AnsibleActionFail``, which names the variable.
 """
@@ -27,7 +27,7 @@ _OF_PERSISTENCE = ("units", "unit_dir", "heal", "heal_interval", "timeout", "pyt
 
 
 def prepare_arguments(variables: Variables, stage: str) -> dict[str, Any]:
-    """Return the arguments of ``_prepare_node``. Raises ``ValueError``, too."""
+    """Return the arguments of ``prepare_node``. Raises ``ValueError``, too."""
     spec, given = PrepareOptions.argument_spec(), {"stage": stage, **_from_modules(variables)}
     given["has_agent"] = not variables.is_on("node_persistence") or variables.read("persistence_state") != "absent"
     given["state_dir"] = variables.read("node_state_dir")
@@ -47,7 +47,7 @@ def prepare_arguments(variables: Variables, stage: str) -> dict[str, Any]:
 
 
 def _from_modules(variables: Variables) -> dict[str, Any]:
-    """Return the options of ``_prepare_node`` that follow from those of the modules."""
+    """Return the options of ``prepare_node`` that follow from those of the modules."""
     # Without input for Services, the node may still have those of an earlier run, which need their sysctls.
     has_services, of_calico = variables.is_on("node_kube_nat", True), calico_modules(variables)
     mode, dataplanes = variables.read("kube_nat_mode"), []
@@ -75,7 +75,7 @@ def _needs_own_table(variables: Variables, has_floating_ips: bool) -> bool:
 
 
 def file_removal_arguments(variables: Variables) -> dict[str, Any]:
-    """Return the arguments with which ``_prepare_node`` removes its two files."""
+    """Return the arguments with which ``prepare_node`` removes its two files."""
     given = {option: variables.read(f"prerequisites_{option}") for option in ("sysctl_file", "modules_file")}
     given.update(state="absent", state_dir=variables.read("node_state_dir"))
     return checked_arguments(given, PrepareOptions.argument_spec(), "prerequisites_")

@@ -18,7 +18,7 @@ import pytest
 import yaml
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import ALONE
-from ansible_collections.metal.nodenet.plugins.modules import _prepare_node, kube_nat_chains
+from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (
     NODE_VARIABLES,
@@ -26,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
     role_options,
     role_variables,
 )
+from support.drivers import prepare_node
 from support.fakes.shims import Shims
 from support.harness.fleet import TOP, Fleet
 from support.harness.node import Node
@@ -78,7 +79,7 @@ def prepares(one: Node, folder: Path, **own: Any) -> bool:
               "node_state_dir": str(folder / "state"), "prerequisites_sysctl_file": str(folder / "sysctl.conf"),
               "prerequisites_modules_file": str(folder / "modules.conf")}
     arguments = prepare_arguments(Variables(values, Templar(None, variables=values)), ALONE)
-    result = one.run_module(_prepare_node, arguments, False)
+    result = one.run_module(prepare_node, arguments, False)
     assert not result.get("failed"), result["msg"]
     return bool(result["changed"])
 

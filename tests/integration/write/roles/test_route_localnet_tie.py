@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.modules import _prepare_node
+from support.drivers import prepare_node
 from support.drivers.audits import audit_live
 from support.fakes.cluster_api import cluster_api
 from support.fakes.programs import running
@@ -34,7 +34,7 @@ def write(agent, **options):
 
 def prepare(agent, check=False, **options):
     result = agent.node.module(
-        check, _prepare_node, state_dir=str(agent.folder), install=False, br_netfilter=False, ip_forward=False,
+        check, prepare_node, state_dir=str(agent.folder), install=False, br_netfilter=False, ip_forward=False,
         bridge_nf_call=False, sysctl_file=str(agent.folder.parent / "sysctl.conf"),
         modules_file=str(agent.folder.parent / "modules.conf"), **options)
     assert not result.get("failed"), result["msg"]
