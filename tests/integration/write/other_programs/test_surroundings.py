@@ -111,12 +111,13 @@ def test_no_pod_stops_the_others_and_a_floating_ip_that_it_had_is_a_loss(nft_nod
     assert any(change["loss"] and "198.51.100.10" in change["text"] for change in result["traffic"]["changes"])
 
 
-@pytest.mark.parametrize(("chain", "module"), [("egress", "egress_nat"), ("fip-outgoing", "floating_ip")])
+@pytest.mark.parametrize(("chain", "module"), [("egress", "egress_nat"), ("fip-outgoing", "floating_ip"),
+                                               ("ingress", "ingress_filter")])
 def test_a_saved_copy_of_our_table_is_named_by_the_module_that_has_rules_in_it(tmp_path, chain, module):
     for table, expected in (("nodenet", [module]), ("firewall", [])):
         (tmp_path / "nftables.conf").write_text(f"table ip6 {table} {{\n\tchain {chain} {{\n\t}}\n}}\n")
-        assert [name for name in ("egress_nat", "floating_ip", "calico_masq")
-                for text in saved_rule_warnings(name, str(tmp_path)) if "old addresses of pods" in text] == expected
+        assert [name for name in ("egress_nat", "floating_ip", "ingress_filter", "calico_masq")
+                for text in saved_rule_warnings(name, str(tmp_path)) if "copy of the table nodenet" in text] == expected
 
 
 @pytest.mark.slow
