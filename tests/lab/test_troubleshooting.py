@@ -69,10 +69,10 @@ def test_a_floating_ip_does_not_answer(site):
     ask, capture, listing = (quoted("A floating IP does not answer", start) for start in ("arping", "tcpdump", "ip "))
     site.set(calico_nat_floating_ip_mappings=[{"external": "192.0.2.25", "endpoint": "mail/smtp-0", "announce": True}])
     site.cleanup.callback(site.type, "ansible-playbook -i inventory.yml metal.nodenet.remove")
-    site.set_up()
-    assert site.network["client"].status(*ask.split()) != 0
     site.start_smtp(1, is_shown=True)
-    wait_until(lambda: "192.0.2.25" in site.on_console("node1", listing), "node1 announces the address")
+    assert site.network["client"].status(*ask.split()) != 0
+    site.set_up()
+    assert "192.0.2.25" in site.on_console("node1", listing)
     mac = site.on_console("node1", "cat /sys/class/net/eth0/address").strip()
     assert mac in site.network["client"].exec(*ask.split()).lower()
     with ThreadPoolExecutor() as pool:
