@@ -262,9 +262,10 @@ def test_the_audit_warns_only_about_the_follower_that_has_stopped(lab: Lab, foll
     with _without_lost_connections(lab):
         [audited] = follow_blocks(lab, _section("Audit"))
     assert "3 nodes: 3 ok" in audited.stdout
-    assert "nodenet-follow does not run, so floating IPs" in audited.flat
+    assert "the service that follows the pods does not run" in audited.flat
     report = json.loads(lab.exec("ctl", "cat", f"{SITE}/.nodenet/verify.json"))
-    assert [finding["nodes"] for finding in report["findings"] if finding["code"] == "agent-gone"] == [["node1"]]
+    assert [(finding["code"], finding["nodes"]) for finding in report["findings"]
+            if finding["severity"] == "warning"] == [("pods-not-followed", ["node1"])]
 
 
 def test_remove_leaves_the_services(lab: Lab, cni: LabCni, followers: dict[str, str]) -> None:
