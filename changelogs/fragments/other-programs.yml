@@ -5,4 +5,4 @@ security_fixes:
     or Felix.
 bugfixes:
   - >-
-    Follower - An invalid Service or EndpointSlice no longer stops the updates of all other Services.
+    Follow - An invalid Service or EndpointSlice no longer stops the updates of all other Services.
