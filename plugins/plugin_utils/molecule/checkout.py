@@ -117,7 +117,7 @@ class Checkout:
             path.touch(mode=0o600)
         variables = {**environment(self.project), **(variables or {}), FAILURE_FILE: str(failure_file),
                      **{name: str(path) for name, path in recorded.items()},
-                     "ANSIBLE_CALLBACK_PLUGINS": str(CONTAINER_FILES / "callback_plugins")}
+                     "ANSIBLE_CALLBACK_PLUGINS": str(CONTAINER_FILES / "callbacks")}
         with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, cwd=self.project, env=variables) as process:
             for line in process.stdout or ():

@@ -28,7 +28,7 @@ description:
 
 
 class CallbackModule(CallbackBase):
-    """The scenario adds this directory to Ansible's path."""
+    """The scenario adds this directory to Ansible's path. Under the usual name, create.yml would load it, too."""
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"
