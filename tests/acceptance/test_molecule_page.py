@@ -114,7 +114,8 @@ def test_the_repository_of_the_readme_gets_a_green_and_a_red_review(shell, tmp_p
     output = shell(green, folder=nodes)
     review = nodes / "molecule/nodenet/review.md"
     assert review.read_text().startswith("# Molecule has passed\n\n**The review has found no loss")
-    assert not re.search(r"WARNING[]:]|Warning", output + review.read_text())
+    assert set(re.findall(r"(?:WARNING[]:]|Warning)[^,\n]*", output + review.read_text())) == {
+        "Warning: the outside will see 192.0.2.25 as the source"}
     checks = " ".join(junit_cases(nodes))
     assert "192.0.2.25: floating IP, tcp" in checks and "192.0.2.25: floating IP as the source" in checks
 
