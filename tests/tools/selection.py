@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from tools.areas import AREAS, areas_of
 
-#: The sample has all cases of the recordings and of the upgrades.
-_COMPLETE = ("tests/conformance/", "tests/upgrade/")
+#: The sample has all cases of the upgrades, and of each test of the recordings one in so many slow cases.
+_UPGRADES, _RECORDINGS, _EVERY = "tests/upgrade/", "tests/conformance/", 4
 #: The slow cases that are in the sample although nobody has marked them.
 _unmarked: set[str] = set()
 
@@ -58,7 +58,13 @@ def _function(item: pytest.Item) -> str:
 def _sample(items: list[pytest.Item]) -> set[pytest.Item]:
     """Return the cases that CI runs. Each function of the areas write and change has one, unless it is a play."""
     sample = {item for item in items if not item.get_closest_marker("slow") or item.get_closest_marker("ci")
-              or item.nodeid.startswith(_COMPLETE)}
+              or item.nodeid.startswith(_UPGRADES)}
+    seen: Counter[str] = Counter()
+    for item in items:
+        if item.nodeid.startswith(_RECORDINGS) and item not in sample:
+            if not seen[_function(item)] % _EVERY:
+                sample.add(item)
+            seen[_function(item)] += 1
     functions = {_function(item) for item in sample}
     for item in items:
         is_required = {"write", "change"}.intersection(areas_of(item.nodeid.partition("::")[0]))

@@ -54,6 +54,12 @@ def test_the_sample_has_each_function_that_writes_all_upgrades_and_only_the_mark
                                     "play[0]", "play[1]"]}
 
 
+def test_the_sample_has_every_fourth_slow_recording(tmp_path) -> None:
+    text = "import pytest\n@pytest.mark.slow\n@pytest.mark.parametrize('number', range(6))\ndef test_a(number): pass\n"
+    listing = _pytest(tmp_path, {"tests/conformance/test_d.py": text}, "--collect-only", "--sample").stdout
+    assert re.findall("::test_(.*)", listing) == ["a[0]", "a[4]"]
+
+
 @pytest.mark.parametrize("switch", ["", "1"])
 def test_one_switch_turns_the_patches_off(tmp_path, switch) -> None:
     script = f"""

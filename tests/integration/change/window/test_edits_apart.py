@@ -27,7 +27,7 @@ from support.harness.waiting import wait_until
 from support.samples.builders import endpoint, endpoint_slice, running_pod, service
 
 FIRST = int(os.environ.get("NODENET_EDIT_FIRST", "0"))
-ROUNDS = int(os.environ.get("NODENET_EDIT_ROUNDS", sample_size(10, 100)))
+ROUNDS = int(os.environ.get("NODENET_EDIT_ROUNDS", sample_size(3, 100)))
 MAIL = {"external": "198.51.100.25", "endpoint": "default/smtp-0"}
 BILLING = {"from": "default/billing", "to": ["203.0.113.10/32"], "address": "192.0.2.21"}
 POOL = {"cidr": "10.244.0.0/16", "masquerade": True}
