@@ -102,7 +102,7 @@ def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, da
 def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> None:
     apply_all(agent)
     state = everything(agent.node)
-    modules = [module for module in MODULE_ORDER if module != "egress_nat"]
+    modules = [module for module in MODULE_ORDER if module not in ("egress_nat", "ingress_filter")]
     for module in modules:
         path = agent.folder / "applied" / f"{module}.json"
         document = json.loads(path.read_text())

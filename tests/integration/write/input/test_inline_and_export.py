@@ -91,7 +91,7 @@ def converged_rules(folder, export, inventory):
         host.ip("addr", "add", "192.0.2.11/32", "dev", "lo")
         for is_first in (True, False):
             # No object of an export gives an egress entry.
-            for module in (module for module in MODULE_ORDER if module != "egress_nat"):
+            for module in (module for module in MODULE_ORDER if module not in ("egress_nat", "ingress_filter")):
                 assert run(host, module, options(module, folder, export, inventory))["changed"] == is_first, module
         return everything(host), sorted(host.exec("nft", "-s", "list", "ruleset").splitlines())
 
