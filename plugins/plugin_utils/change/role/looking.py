@@ -305,7 +305,8 @@ class HostLook:
     def _add_to_review(self, modules: NodeModules) -> None:
         record, settings = self.record, modules.settings
         # A host without modules is in the plan, too. Otherwise it could not be written with the others.
-        is_judged = (self._entry.has_rules and (self._is_check or self._entry.is_pinned)) or modules.sysctl_harms()
+        has_review = self._entry.has_rules or settings.modules
+        is_judged = (has_review and (self._is_check or self._entry.is_pinned)) or modules.sysctl_harms()
         if is_judged or (not self._is_check and (record.work or settings.is_removal)):
             self._join(self._changes(modules))
             self._warn_about_partial_review(modules)

@@ -49,8 +49,10 @@ def test_the_readme_the_guide_and_the_page_on_modules_run_in_one_directory(tmp_p
     nodes = f"<!-- setup: . {TOP}/tests/support/networks/readme_nodes.sh; prepare_readme -->\n"
     works, fails = (f"\n<!-- setup: {start} nc -z -w 1 192.0.2.25 25 {end} -->\n"
                     for start, end in (("", ""), ("if", "; then exit 1; fi")))
+    listed = ("<!-- setup: ansible-playbook -i inventory.yml metal.nodenet.remove --check >listed\n"
+              "grep 'floating IP 192.0.2.25:25: connections no longer reach' listed -->\n")
     guide = [section_of("guide/first-write.md", heading) + check for heading, check in (
-        ("Review and write", works), ("Undo", fails), ("Run again", works), ("Remove", fails))]
+        ("Review and write", works), ("Undo", fails), ("Run again", listed + works), ("Remove", fails))]
     wrong = wrong_outputs("".join([nodes, readme, fails, *guide, modules]), tmp_path)
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
