@@ -6,3 +6,7 @@ security_fixes:
 bugfixes:
   - >-
     Follow - An invalid Service or EndpointSlice no longer stops the updates of all other Services.
+breaking_changes:
+  - >-
+    Roles - A plain name that stays in ``node_accept`` or ``nodenet_accept`` accepts only the loss for which it was first
+    used. To accept all later losses, too, end it with ``*``.

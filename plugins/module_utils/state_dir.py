@@ -17,6 +17,7 @@ from typing import Any
 
 from .stored.format import Format, StateError
 from .stored.formats import (
+    ACCEPTED_NAMES,
     CACHED_RESULT,
     CLUSTER_STAMPS,
     FOLLOW_OPTIONS,
@@ -65,7 +66,7 @@ _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWE
                     "places.json": JUMP_PLACES, "runs.json": RUN_RECORDS, "written.json": GUARD_RECORD,
                     "later.json": LATER_CHANGES, "versions.json": CLUSTER_STAMPS, "system.json": OLD_SETTINGS,
                     "writes.json": RUN_WRITES, "trials.json": OWN_TRIALS, "left.json": LEFT_RULES,
-                    "notes.json": RUN_NOTES}
+                    "notes.json": RUN_NOTES, "accepted.json": ACCEPTED_NAMES}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

@@ -39,6 +39,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Policy,
     Workloads,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.used_names import USED_NAMES, store_used_names
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
     EntryTargets,
@@ -215,6 +216,8 @@ def current_formats(folder):
     found[formats.RUN_RECORDS.name].update(runs.Run._fields)
     confirmed_places.note_rollback(left, {"ipv4 nat POSTROUTING": ["-j OTHER"]})
     found[formats.JUMP_PLACES.name] = {*json.loads(Path(left.file(*confirmed_places.PLACES)).read_text())}
+    store_used_names(left.path, {"shop/web": ["shop/web@1a2b3c"]})
+    found[formats.ACCEPTED_NAMES.name] = {*keys(json.loads(Path(left.file(*USED_NAMES)).read_text()))}
     (folder / "follow").mkdir()
     followed = FollowedObjects(StateDir(str(folder)), print)
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})

@@ -44,6 +44,7 @@ from .pod_service import follow_pods_if_needed
 from .rule_modules import definition_of, mode_after
 from .run_module import ORIGINS, OpenResult, module_result, validated_run
 from .service_writer import is_kept_by_proxy, note_writer_change
+from .used_names import read_used_names, store_used_names
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]
@@ -59,7 +60,8 @@ def main() -> None:
                             "outlook": {"type": "dict"}, "plans": {"type": "dict"},
                             "effects": {"type": "dict"}, "own_trials": {"type": "dict"}, "note": {"type": "dict"},
                             "noted_runs": {"type": "dict"}, "selection": {"type": "dict"},
-                            "exported_pods": {"type": "raw"}}, supports_check_mode=True)
+                            "exported_pods": {"type": "raw"}, "plain_names": {"type": "dict"},
+                            "used_names": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
@@ -70,6 +72,7 @@ def main() -> None:
     remembering = _update_stored(steps)
     if module.params["writes"]:
         run.write(steps, module.params["plans"] or {}, module.params["own_trials"], module.params["note"])
+        run.store_used_names(module.params["used_names"])
     else:
         run.look(steps)
         run.find_cut_bridges(steps)
@@ -86,6 +89,7 @@ def main() -> None:
               kube_proxy_mode=run.proxy_mode, remembering=remembering, differing=run.differing, outlook=outlook,
               other_guard=_other_guard(steps), effect_warnings=effect_warnings, machine=machine_identity(),
               noted_runs=read_noted_runs(module.params["noted_runs"]),
+              used_names=read_used_names(module.params["plain_names"]),
               built_in=run.built_in_trials(steps, request["built_in"]) if request and request.get("built_in") else "")
 
 
@@ -252,6 +256,11 @@ class _StepsRun:
         except NetfilterError as error:
             self.warn([printable(f"the connections of pods to the API server and to DNS are not tried: {error}")])
             return ""
+
+    def store_used_names(self, request: Mapping[str, Any] | None) -> None:
+        """Store the names, unless the write has not begun."""
+        if request and self.results:
+            self.warn(store_used_names(**request))
 
     def warn(self, warnings: Sequence[str]) -> None:
         """Add warnings about the whole execution to the result of its first step."""

@@ -117,6 +117,7 @@ OLD_SETTINGS = Format("old settings of the system")
 OWN_TRIALS = Format("trials of a guard", [dict, dict])
 #: And for this one.
 JUMP_PLACES = Format("places of jumps")
+ACCEPTED_NAMES = Format("accepted names")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 #: In the cache. The agent does not read it.

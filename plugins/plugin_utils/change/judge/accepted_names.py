@@ -122,6 +122,11 @@ class AcceptedNames:
                 if group.is_among(name.codes) and (not name.hosts or host in name.hosts or group.is_only_tracked)}
 
 
+def is_plain_name(name: str) -> bool:
+    """Return whether a name is neither exact nor a pattern."""
+    return "*" not in name and not _exact(name)
+
+
 def _name_of(subject: str) -> str:
     return subject if _is_name(subject) else source_name_of(subject) or _UNNAMED
 

@@ -15,6 +15,7 @@ from ...common.report.traffic import Change
 from ...common.variables.blank_variables import is_role_default
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import KUBE_PROXY, Variables, role_variables
+from .accepted_names import is_plain_name
 
 REFUSING = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
 #: It replaces the default. The others only add, so an empty one lifts nothing.
@@ -33,6 +34,8 @@ class Gate(NamedTuple):
     accepted: Sequence[str] = ()
     #: The values that each module has. A module that is missing has all.
     by_module: Mapping[str, Sequence[str]] = {}
+    #: The plain names that are not from the command line, so that later commands can have them, too.
+    lasting: Sequence[str] = ()
 
     @classmethod
     def of(cls, variables: Variables) -> Gate:
@@ -45,13 +48,20 @@ class Gate(NamedTuple):
             by_module[module] = list(dict.fromkeys([*of_all, *_items(variables, names)]))
             if not _is_given(variables, REPLACING):
                 by_module[module].append(BY_CAUSE)
-        return cls.of_modules(by_module, _items(variables, _ACCEPTING))
+        accepted = _items(variables, _ACCEPTING)
+        of_command = _items(variables, (name for name in _ACCEPTING if name in variables.extra))
+        return cls.of_modules(by_module, accepted)._replace(
+            lasting=[name for name in accepted if is_plain_name(name) and name not in of_command])
 
     @classmethod
     def of_modules(cls, by_module: Mapping[str, Sequence[str]], accepted: Sequence[str]) -> Gate:
         """Return the gate of modules that refuse these effects."""
         return cls(list(dict.fromkeys(effect for effects in by_module.values() for effect in effects)), accepted,
                    by_module)
+
+    def after_use(self, used: Mapping[str, Sequence[str]]) -> Gate:
+        """Return the gate in which each used name stands for the exact names of the losses that it has accepted."""
+        return self._replace(accepted=[exact for name in self.accepted for exact in used.get(name, [name])])
 
     @property
     def is_default(self) -> bool:

@@ -161,6 +161,8 @@ class Verdict:
     missing_effects: Sequence[MissingEffect] = ()
     #: The missing Services of each host that are shown to be deleted.
     deleted: Mapping[str, Collection[str]] = field(default_factory=dict)
+    #: The exact names of the losses that each name without codes has accepted.
+    used_names: Mapping[str, Sequence[str]] = field(default_factory=dict)
 
     @property
     def risk(self) -> Risk:
@@ -222,8 +224,16 @@ def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remar
     harms = _without_remapped(harms, floating_ips)
     missing = missing_effects(hosts, floating_ips)
     ruled, used = _ruled([*harms, *_of_lost_effects(missing, harms, causes)], hosts)
+    exact = _exact_names(ruled, hosts)
     return Verdict(_joined(ruled), floating_ips, moved, _unused_entries(hosts, used), bool(failed),
-                   _exact_names(ruled, hosts), expectations, missing, {host: causes[host].deleted for host in hosts})
+                   sorted(exact.values()), expectations, missing, {host: causes[host].deleted for host in hosts},
+                   _used_names(used, exact))
+
+
+def _used_names(subjects: Mapping[str, set[str]], exact: Mapping[str, str]) -> dict[str, list[str]]:
+    """Return ``Verdict.used_names``, given the subjects of each accepted name and the exact name of each subject."""
+    return {name: sorted(exact[subject] for subject in own & exact.keys())
+            for name, own in subjects.items() if own & exact.keys()}
 
 
 def _without_remapped(harms: Iterable[Harm], floating_ips: Iterable[FleetFloatingIP]) -> list[Harm]:
@@ -352,22 +362,26 @@ def _of_remark(remark: Remark, hosts: tuple[str, ...]) -> Iterator[Harm]:
             yield Harm(Risk.UNKNOWN, subject, refused_by, remark=remark, hosts=hosts)
 
 
-def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[list[Harm], set[str]]:
-    """Return each harm with its ruling, once for each of its hosts, and the accepted names that are in use."""
+def _ruled(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> tuple[list[Harm], dict[str, set[str]]]:
+    """Return each harm with its ruling, once for each of its hosts, and the accepted names that are in use.
+
+    A name without codes has the subjects that it covers.
+    """
     names_of = cache(AcceptedNames)
     accepted = {host: names_of(tuple(evidence.gate.accepted)) for host, evidence in hosts.items()}
     ruled = []
-    used: set[str] = set()
+    used: dict[str, set[str]] = {}
     for harm in harms:
         for host in harm.hosts:
             evidence, is_covered = hosts[host], False
             if harm.subject and evidence.gate.accepted:
                 bare = accepted[host].covering(harm.names)
-                used.update(bare)
+                for name in bare:
+                    used.setdefault(name, set()).add(harm.subject)
                 is_covered = bool(bare)
                 for subject, groups in harm.acceptances(evidence).items():
                     exact = [accepted[host].covering_group(subject, group, host) for group in groups]
-                    used.update(*exact)
+                    used.update((name, set()) for names in exact for name in names)
                     is_covered |= all(exact)
             is_shown = _is_shown(harm, evidence)
             ruling = Ruling.REPORTED
@@ -400,7 +414,7 @@ def _joined(ruled: Iterable[Harm]) -> list[Harm]:
             for harm, (hosts, connections) in alike.items()]
 
 
-def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> list[str]:
+def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> dict[str, str]:
     groups: dict[str, set[LostGroup]] = defaultdict(set)
     harmed: dict[str, set[str]] = defaultdict(set)
     for harm in ruled:
@@ -408,12 +422,12 @@ def _exact_names(ruled: Iterable[Harm], hosts: Mapping[str, HostEvidence]) -> li
             subject, its_groups = next(iter(harm.acceptances(hosts[harm.hosts[0]]).items()))
             groups[subject] |= its_groups
             harmed[subject].update(harm.hosts)
-    names = []
+    names = {}
     for subject, its_groups in groups.items():
         # A loss on all hosts that were read is also accepted on those of other batches.
         is_anywhere = len(harmed[subject]) == len(hosts) or any(group.moves_with_pods for group in its_groups)
-        names.append(exact_name(subject, its_groups, () if is_anywhere and subject != _REMOVAL else harmed[subject]))
-    return sorted(names)
+        names[subject] = exact_name(subject, its_groups, () if is_anywhere and subject != _REMOVAL else harmed[subject])
+    return names
 
 
 def _is_shown(harm: Harm, evidence: HostEvidence) -> bool:

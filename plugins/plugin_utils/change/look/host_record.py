@@ -69,6 +69,8 @@ class HostRecord:
     seconds: float = 0
     #: The result of ``read_noted_runs`` in that look.
     noted_runs: list[dict[str, Any]] = field(default_factory=list)
+    #: The result of ``read_used_names`` in that look.
+    used_names: dict[str, list[str]] = field(default_factory=dict)
     #: The newer Python that the modules have needed; empty if Ansible's has worked.
     python: str = ""
     #: Whether a module has failed because the node shows that its cluster file is partial or old.

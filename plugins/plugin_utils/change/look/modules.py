@@ -92,7 +92,9 @@ class NodeModules:
             "effects": self._effects_request(settings.modules), "exported_pods": own_exported_pods(settings)}
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request, noted_runs=request,
-            selection=self._selection_request(asks_for_proxy, has_saves), **for_real_run)
+            selection=self._selection_request(asks_for_proxy, has_saves), **for_real_run,
+            plain_names=self._names_request(has_saves))
+        record.used_names = plain(fields["used_names"])
         self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
@@ -111,6 +113,10 @@ class NodeModules:
             return None
         return {"state_dir": self.settings.state_dir, "asks_for_proxy": asks_for_proxy,
                 "without_input": list(self.settings.without_input)}
+
+    def _names_request(self, has_saves: bool) -> dict[str, Any] | None:
+        """Return the argument of ``read_used_names``."""
+        return None if has_saves else {"state_dir": self.settings.state_dir, "names": self.settings.gate.lasting}
 
     def _notes_request(self, is_check: bool, has_saves: bool) -> dict[str, Any]:
         """Return the argument of ``read_noted_runs``. A removal always looks in check mode."""

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, timezone
 from functools import partial
 from typing import Any, NamedTuple
@@ -19,6 +19,7 @@ from ...common.report.results import OUTLOOK, error_of, recordable
 from ...common.run_store import once_per_run
 from ..pin.stale import other_writes
 from ..records.host_changes import HostChanges
+from ..records.store import ReviewStore
 from .host_settings import HostSettings
 from .host_steps import plain
 from .modules import NodeModules
@@ -44,14 +45,21 @@ class NodePlan(NamedTuple):
     def changes(self, modules: NodeModules) -> HostChanges:
         """Return the typed record of the host."""
         now, record, settings = datetime.now(timezone.utc), modules.record, modules.settings
-        results = [module_result(name, plain({**settings.gate.as_fields(name), **recordable(result)}), now)
+        gate = settings.gate.after_use(_used_before(record.used_names))
+        results = [module_result(name, plain({**gate.as_fields(name), **recordable(result)}), now)
                    for name, result in self.results.items()]
         changes = HostChanges(modules.host)
         if results:
             changes = HostChanges.of_modules(modules.host, results, plain(recordable(self.outlook or {})))
         return changes._replace(shown=settings.window.shown_losses(modules.host), system=record.system_changes,
-                                sets_sysctls=record.sets_sysctls, harms=modules.sysctl_harms(), gate=settings.gate,
+                                sets_sysctls=record.sets_sysctls, harms=modules.sysctl_harms(), gate=gate,
                                 sent=plain({name: modules.sent[name] for name in settings.modules}))
+
+
+def _used_before(used: Mapping[str, Sequence[str]]) -> dict[str, Sequence[str]]:
+    """Leave out the names that this command has used. They also hold for its later roles and plays."""
+    own = ReviewStore.read().verdict_notes.used_names if used else {}
+    return {name: exact for name, exact in used.items() if name not in own}
 
 
 def compare_input(settings: HostSettings) -> None:

@@ -44,6 +44,8 @@ class VerdictNotes(NamedTuple):
     accepted_services: Sequence[str] = ()
     #: The old hosts alone of each floating IP in ``moves``.
     old_hosts: Mapping[str, Sequence[str]] = {}
+    #: See ``Verdict``.
+    used_names: Mapping[str, Sequence[str]] = {}
 
     @classmethod
     def of(cls, verdict: Verdict) -> VerdictNotes:
@@ -56,7 +58,8 @@ class VerdictNotes(NamedTuple):
                    sorted({result.text for result in verdict.expectations
                            if result.grade is not None and result.grade > Grade.UNKNOWN and not result.is_broken}),
                    sorted(verdict.taken_over), _accepted_services(verdict),
-                   {floating.address: floating.left for floating in verdict.floating_ips if _moved_on(floating)})
+                   {floating.address: floating.left for floating in verdict.floating_ips if _moved_on(floating)},
+                   verdict.used_names)
 
     def joined(self, later: VerdictNotes) -> VerdictNotes:
         """Return the notes about two verdicts of one run."""
@@ -65,7 +68,9 @@ class VerdictNotes(NamedTuple):
                             {**self.moves, **later.moves}, sorted({*self.unmet, *later.unmet}),
                             sorted({*self.taken_over, *later.taken_over}),
                             sorted({*self.accepted_services, *later.accepted_services}),
-                            {**self.old_hosts, **later.old_hosts})
+                            {**self.old_hosts, **later.old_hosts},
+                            {name: sorted({*self.used_names.get(name, ()), *later.used_names.get(name, ())})
+                             for name in {*self.used_names, *later.used_names}})
 
 
 def _accepted_services(verdict: Verdict) -> list[str]:

@@ -34,6 +34,7 @@ from ..look.node_plan import HostRefusedError
 from ..look.system_changes import SYSTEM_STEPS, run_package_manager
 from ..look.task_output import PACKAGES, task_result
 from ..records.host_changes import HostChanges
+from ..records.store import ReviewStore
 from .armed_guards import enter_guard_result, enter_guard_step
 from .decision import judge_again, judged_changes
 
@@ -175,7 +176,8 @@ class NodeWrite:
                  own_trials: Mapping[str, Any] | None) -> list[str]:
         modules = self._modules
         results, fields = modules.steps.execute(steps, self._settings.clusters, False, writes=True, plans=plans,
-                                                own_trials=own_trials, note=self._note)
+                                                own_trials=own_trials, note=self._note,
+                                                used_names=self._used_names(steps))
         for step, (_sent, result) in results.items():
             if result.get(AGENT_OUTDATED) and AGENT not in steps:
                 # The installed agent could not read what the module stores.
@@ -186,6 +188,14 @@ class NodeWrite:
                 note_addresses(modules.host, result, is_check=False)
             self.results[step] = result
         return list(fields["differing"])
+
+    def _used_names(self, steps: Mapping[str, Options]) -> dict[str, Any] | None:
+        """Return the arguments of ``store_used_names``, if the steps write rules."""
+        if self._settings.is_removal or steps.keys().isdisjoint(MODULE_ORDER):
+            return None
+        lasting = self._settings.gate.lasting
+        used = {**self._modules.record.used_names, **(ReviewStore.read().verdict_notes.used_names if lasting else {})}
+        return {"state_dir": self._settings.state_dir, "names": {name: used[name] for name in lasting if name in used}}
 
     def task_result(self) -> dict[str, Any]:
         """Return the result of the task."""
