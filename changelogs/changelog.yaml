@@ -334,9 +334,83 @@ releases:
           before you write, and read the summary and the warnings. The review stops
           at each value that is no longer valid, and warns about each variable that
           no longer exists.
+        - 'All (can change rules) - Each of Calico''s modules runs if its list is
+          set. To ignore these lists as before, set ``node_calico_nat: false``.'
+        - All (can change rules) - Egress entries and ``outgoing`` skip multicast,
+          broadcast and the pod networks that a node shows, but no longer disabled
+          pools without pods. If a run fails for a pod outside all known networks,
+          add that network, or such a pool, to ``node_pod_networks``.
+        - Change windows - After ``include_role``, a rollback needs ``nodenet_rollback_run``.
+          ``roles`` and ``import_role`` keep the plain rollback.
+        - Change windows - The undo of an edit keeps the present endpoints and other
+          modules. For older objects, write their export. A rollback fails if it leads
+          to ended pods, and a second one writes nothing.
+        - Change windows - ``remove``, and closing node ports on localhost, are refused
+          while connections use them. Drain the node, or accept the printed name.
+        - Follow - It watches no Pods for entries that name them. Unless floating
+          IPs come from annotations, remove ``nodenet_follow_floating_ips``, and run
+          ``follow`` again. Nodes with another ``podLogsDir`` and no CNI cache need
+          an export and a run for each pod.
+        - Input - ``ports`` and ``to`` without a value are refused. So are multicast
+          addresses, and a subnet's network and broadcast address.
+        - Modules (can change rules) - A floating IP gets no rule for an exported
+          pod that its node lacks. Export again.
+        - Modules - A task that names pods installs the node agent, and starts ``nodenet-pods``.
+          To avoid that, give ``internal`` or a network.
+        - 'Modules - A task that would replace all entries of an earlier task fails.
+          Set ``exclusive``, or for ``egress_nat`` ``refuse: []``.'
+        - Modules - Beside Felix, ``mappings`` go into the table ``nodenet``. To compare
+          Felix's own floating IPs, give the Pods.
+        - Molecule - A loss of a changed task needs ``Accept-Loss``. To run your playbook
+          in an older scenario, set ``playbook`` in ``config/settings.yml``.
+        - 'Molecule - A playbook that flushes kube-proxy''s rules fails. Without kube-proxy,
+          set ``node_kube_nat: true``.'
+        - Roles - A plain accepted name that stays in your variables covers only its
+          first loss. To cover all, end it with ``*``.
+        - Roles - A review fails where Felix would stop the write. Use the setting
+          of Calico that it names.
+        - Roles - A run fails if a node has entries without a variable. Set that list
+          to ``[]``, or switch its module off.
+        - 'Roles - A running kube-proxy keeps its Services, unless the follower is
+          installed, and a run without a cluster no longer fails. For the old behaviour,
+          set ``node_kube_nat: true``. It and ``node_calico_nat`` have no default
+          for your templates.'
+        - Roles - Accept these new losses with ``nodenet_accept``. They are an egress
+          entry that overtakes another, ``keep`` without ``to`` or for connections
+          in use, ``outgoing`` with an unanswered address, and another machine's address.
+        - 'Roles - An empty ``nodenet_refuse`` no longer lifts the default gate. Use
+          ``node_refuse: []``.'
+      bugfixes:
+        - Change windows - A rollback announces no address that another node holds.
+        - Diagnosis - An address is in effect only if its replies return.
+        - Follow - An invalid Service or EndpointSlice no longer stops all updates.
+        - Modules (can change rules) - A node reaches its announced addresses. A pod
+          with ``ports`` keeps its source at its own Service.
+        - Modules - A floating IP no longer passes to the next pod at its address.
+          UDP flows with an old source are deleted.
+      major_changes:
+        - All - Entries that name pods need no export. Each node finds its pods, and
+          ``nodenet-pods`` moves their rules.
+        - Modules - ``ingress_filter``, and ``node_ingress`` of the role, let only
+          some clients reach a port.
+      minor_changes:
+        - Change windows - An edit can be undone after later runs.
+        - Input - The playbook ``export`` writes an export without secrets.
+        - Modules - Floating IPs work beside Felix. Egress entries have ``announce``
+          and ``*``. Announcements are repeated after link changes.
+        - Molecule - The scenario runs your playbook and its own tasks, also without
+          an export.
       release_summary: A node finds its own pods, and a module runs if it has input.
         To upgrade, begin with the 1st and 2nd step below. Then follow the porting
         guide of each version after yours.
+      security_fixes:
+        - Modules - Only a process with ``NET_ADMIN`` counts as kube-proxy or Felix.
     fragments:
       - 0.15.0.yml
-    release_date: '2027-01-08'
+      - release-0.15.0.yml
+    modules:
+      - description: Let only some clients connect to ports of a node or of a floating
+          IP
+        name: ingress_filter
+        namespace: ''
+    release_date: '2027-01-09'
