@@ -8,16 +8,15 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
-_CAP_NET_ADMIN = 1 << 12
+from ..netfilter.kernel.programs import CAP_NET_ADMIN, process_status
+
 _BECOME = "Set become: true, and check that ansible_become and become_user do not override it"
 
 
 def lacks_net_admin() -> bool:
     """Return whether this process lacks the capability that reading or writing any rule needs."""
-    with suppress(OSError), open("/proc/self/status", "rb") as status:
-        for line in status:
-            if line.startswith(b"CapEff:"):
-                return not int(line.split()[1], 16) & _CAP_NET_ADMIN
+    with suppress(OSError, KeyError):
+        return not int(process_status("/proc/self")["CapEff"], 16) & CAP_NET_ADMIN
     return os.geteuid() != 0
 
 

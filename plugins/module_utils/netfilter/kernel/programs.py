@@ -17,7 +17,7 @@ PROXY_PROGRAMS = ("kube-proxy", *EMBEDDING_PROGRAMS)
 #: The commands that can be Felix. Since version 3.33, all of Calico is one program.
 FELIX_PROGRAMS = ("calico-node", "calico-felix", "calico component felix")
 _NODE_ROOT, _MOST_STEPS = "/proc/1/root", 256
-_CAP_NET_ADMIN, _AT_UID, _AT_EUID = 1 << 12, 11, 12
+CAP_NET_ADMIN, _AT_UID, _AT_EUID = 1 << 12, 11, 12
 
 
 class OtherProgram(NamedTuple):
@@ -132,7 +132,7 @@ def _is_posing(pid: str, name: str) -> bool:
     """Return whether a process is shown to have only the name of a program, which anybody can choose."""
     folder = f"/proc/{pid}"
     try:
-        if (not int(process_status(folder)["CapPrm"], 16) & _CAP_NET_ADMIN
+        if (not int(process_status(folder)["CapPrm"], 16) & CAP_NET_ADMIN
                 or os.readlink(f"{folder}/ns/user") != os.readlink("/proc/self/ns/user")):
             return True
         real, effective = users_at_start(folder)
