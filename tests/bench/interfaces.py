@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Time each feature in each way: ``python tests/bench/interfaces.py [SITE …] [--without-molecule]``, as root.
 
-Three nodes have 70 pods each, one expectation, and the usual number of entries of all five features. That is the site
+Three nodes have 70 pods each, one expectation, and the usual number of entries of all six features. That is the site
 ``usual``. Each other site has the name of the feature of which it has ten times as many entries. Review, guard and
 tried connections have their defaults. The role installs no packages and no units.
 
@@ -32,14 +32,15 @@ from support.packets.servers import CountingServers
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, running_pod, service
 
 NODES, PODS, SERVER = (1, 2, 3), 210, "198.51.100.250"
-USUAL = {"services": 250, "pools": 4, "floating_ips": 20, "egress": 15, "ranges": 8}
+USUAL = {"services": 250, "pools": 4, "floating_ips": 20, "egress": 15, "ranges": 8, "ingress": 10}
 WAYS = ("module", "role", "plan", "apply", "verify", "rollback", "molecule")
 #: The module of each feature, and the role's variable for each of its options.
 TASKS = {"services": ("kube_nat_chains", {"cluster": "node_cluster", "detect_local": "kube_nat_detect_local"}),
          "pools": ("calico_masq", {"pools": "calico_nat_masq_pools"}),
          "floating_ips": ("floating_ip", {"cluster": "node_cluster", "mappings": "calico_nat_floating_ip_mappings"}),
          "egress": ("egress_nat", {"cluster": "node_cluster", "entries": "node_egress"}),
-         "ranges": ("service_loop_block", {"cidrs": "calico_nat_service_loop_block_cidrs"})}
+         "ranges": ("service_loop_block", {"cidrs": "calico_nat_service_loop_block_cidrs"}),
+         "ingress": ("ingress_filter", {"cluster": "node_cluster", "entries": "node_ingress"})}
 
 
 def pod(number):
@@ -74,6 +75,8 @@ def variables(counts):
              **({} if number % 2 else {"ports": [8080]})} for number in range(counts["floating_ips"])],
         "node_egress": [{"from": f"team{PODS - 1 - number}/*", "to": [f"198.51.100.{number + 1}/32"],
                          "address": "192.0.2.2{{ inventory_hostname[-1] }}"} for number in range(counts["egress"])],
+        "node_ingress": [{"ports": [9000 + number], "allow": [f"198.18.{number}.0/24"]}
+                         for number in range(counts["ingress"])],
         "calico_nat_service_loop_block_cidrs": [f"10.96.{number * 2}.0/24" for number in range(counts["ranges"])]}
 
 
