@@ -334,6 +334,8 @@ releases:
           before you write, and read the summary and the warnings. The review stops
           at each value that is no longer valid, and warns about each variable that
           no longer exists.
+        - All (can change rules) - A floating IP gets no rule for an exported pod
+          that its node lacks. Export again.
         - 'All (can change rules) - Each of Calico''s modules runs if its list is
           set. To ignore these lists as before, set ``node_calico_nat: false``.'
         - All (can change rules) - Egress entries and ``outgoing`` skip multicast,
@@ -353,8 +355,6 @@ releases:
           an export and a run for each pod.
         - Input - ``ports`` and ``to`` without a value are refused. So are multicast
           addresses, and a subnet's network and broadcast address.
-        - Modules (can change rules) - A floating IP gets no rule for an exported
-          pod that its node lacks. Export again.
         - Modules - A task that names pods installs the node agent, and starts ``nodenet-pods``.
           To avoid that, give ``internal`` or a network.
         - 'Modules - A task that would replace all entries of an earlier task fails.

@@ -192,9 +192,11 @@ def test_each_entry_of_the_changelog_begins_with_its_area() -> None:
     assert [entry for entry in entries if not start.match(entry)] == [], f"begin each with one of {_CHANGELOG_AREAS}"
 
 
-def test_a_porting_guide_begins_with_what_can_change_rules() -> None:
+def test_a_porting_guide_begins_with_the_steps_for_everybody_and_what_can_change_rules() -> None:
     guides = re.findall(r"(?ms)^### Porting guide$(.*?)(?=^#|\Z)", _text(_TOP / "CHANGELOG.md").replace("\\", ""))
-    marks = [["(can change rules)" in entry for entry in guide.split("\n* ")[1:]] for guide in guides]
+    steps = [guide.split("\n* ")[1:] for guide in guides]
+    assert [step.partition(" - ")[0] for step in steps[0][:2]] == ["All (1st step)", "All (2nd step)"]
+    marks = [["(can change rules)" in step for step in own] for own in (steps[0][2:], *steps[1:])]
     assert any(map(any, marks))
     assert marks == [sorted(of_guide, reverse=True) for of_guide in marks]
 
