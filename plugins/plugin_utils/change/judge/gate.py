@@ -36,6 +36,8 @@ class Gate(NamedTuple):
     by_module: Mapping[str, Sequence[str]] = {}
     #: The plain names that are not from the command line, so that later commands can have them, too.
     lasting: Sequence[str] = ()
+    #: The names from the command line. They hold even if a lasting one is the same, and is used up.
+    of_command: Sequence[str] = ()
 
     @classmethod
     def of(cls, variables: Variables) -> Gate:
@@ -48,10 +50,10 @@ class Gate(NamedTuple):
             by_module[module] = list(dict.fromkeys([*of_all, *_items(variables, names)]))
             if not _is_given(variables, REPLACING):
                 by_module[module].append(BY_CAUSE)
-        accepted = _items(variables, _ACCEPTING)
-        of_command = _items(variables, (name for name in _ACCEPTING if name in variables.extra))
-        return cls.of_modules(by_module, accepted)._replace(
-            lasting=[name for name in accepted if is_plain_name(name) and name not in of_command])
+        of_command = [name for name in _ACCEPTING if name in variables.extra]
+        others = _items(variables, (name for name in _ACCEPTING if name not in of_command))
+        return cls.of_modules(by_module, _items(variables, _ACCEPTING))._replace(
+            lasting=list(filter(is_plain_name, others)), of_command=_items(variables, of_command))
 
     @classmethod
     def of_modules(cls, by_module: Mapping[str, Sequence[str]], accepted: Sequence[str]) -> Gate:
@@ -61,6 +63,7 @@ class Gate(NamedTuple):
 
     def after_use(self, used: Mapping[str, Sequence[str]]) -> Gate:
         """Return the gate in which each used name stands for the exact names of the losses that it has accepted."""
+        used = {name: exact for name, exact in used.items() if name not in self.of_command}
         return self._replace(accepted=[exact for name in self.accepted for exact in used.get(name, [name])])
 
     @property

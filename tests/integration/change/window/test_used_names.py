@@ -62,3 +62,12 @@ def test_a_pattern_stays_valid(tmp_path):
         site.export(without=["shop/web"])
         site.write().ok()
         assert site.hosts_with("shop/web") == []
+
+
+def test_the_same_name_on_the_command_line_does_not_renew_it(tmp_path):
+    with ExitStack() as stack:
+        site = Site(stack, tmp_path, "role")
+        site.set(node_accept=["shop/web"], **NARROW)
+        site.write(nodenet_accept="shop/web").ok()
+        site.export(without=["shop/web"])
+        assert site.is_refused("are refused")
