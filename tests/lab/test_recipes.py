@@ -207,6 +207,7 @@ def test_retire_a_node(site):
     listing, removal = recipe("Retire a node")
     assert "LOSS" in follow_blocks(site, [listing])[0].stdout
     site.assert_services_work(3)
+    site.network["node3"].exec("conntrack", "--delete", "--dst", "10.96.0.82")
     follow_blocks(site, [removal])
     assert not site.rules("node3") and not files_on(site, "node3")
     assert "2 nodes: 2 ok" in site.type(f"{EXPORT}; {UNDO.replace('rollback', 'verify')}").ok().stdout

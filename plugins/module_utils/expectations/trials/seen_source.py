@@ -6,12 +6,10 @@
 from __future__ import annotations
 
 import socket
-import threading
 
-from ...netfilter.kernel.conntrack import find_flow
-from ...netfilter.kernel.netlink import Netlink
-from ...sender.attempts import TCP, Attempt, AttemptOutcome, family_in
+from ...sender.attempts import Attempt, AttemptOutcome
 from ..expectation import KEEP, as_address
+from .own_flows import OwnFlows
 from .records import Tally
 
 _REPLIES = (AttemptOutcome.ANSWERED, AttemptOutcome.SERVER_FAILURE)
@@ -20,19 +18,15 @@ _REPLIES = (AttemptOutcome.ANSWERED, AttemptOutcome.SERVER_FAILURE)
 class SeenSource:
     """Compares the connections of one trial with ``seen_as``."""
 
-    def __init__(self, seen_as: str, link: Netlink) -> None:
-        """``link``: a socket for netfilter in the node's namespace. The threads that connect are in that of a pod."""
-        self._seen_as, self._link, self._lock = seen_as, link, threading.Lock()
+    def __init__(self, seen_as: str, flows: OwnFlows) -> None:
+        self._seen_as, self._flows = seen_as, flows
         self._other = self._error = ""
 
     def note(self, client: socket.socket, ended: Attempt) -> None:
         """Look a connection up. One that has failed counts, too, because a server can drop a wrong source."""
-        connection, (address, port) = ended.connection, client.getsockname()[:2]
-        protocol = socket.IPPROTO_TCP if connection.protocol == TCP else socket.IPPROTO_UDP
+        address = client.getsockname()[0]
         try:
-            with self._lock:
-                flow = find_flow(self._link, family_in(connection.address), protocol, (address, port),
-                                 (connection.address, connection.port))
+            flow = self._flows.find(client, ended)
         except OSError as error:
             self._error = f"the node's connection tracking table could not be read: {error.strerror}"
             return

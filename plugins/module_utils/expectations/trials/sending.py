@@ -13,11 +13,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.netlink import NETLINK_NETFILTER, Netlink
 from ...netfilter.model import IPV4
 from ...sender.attempts import Connection, family_in
 from ...sender.packets import AttemptObserver, open_socket
 from ...sender.pods import Source, find_pods
+from .own_flows import OwnFlows
 from .records import (
     MOST_CANDIDATES,
     NO_CLIENT_LEFT,
@@ -179,17 +179,17 @@ def _measure(trial: ExpectedTrial, source: Source, phase: str, deadline: float) 
     connection = trial.target.connection(trial.source, phase)
     before = trial.before if trial.has_worked else Tally()
 
-    def run(observe: AttemptObserver | None = None) -> Tally:
+    def run(observe: AttemptObserver) -> Tally:
         if not trial.has_worked and not _has_route(connection):
             return Tally(gap="the client has no route to it")
         return measure(connection, trial.target, source.has_own_rules, before, deadline,
                        trial.is_hopeless and not trial.has_worked, observe)
 
     try:
-        if not trial.target.seen_as:
-            return source.run(run)
-        with Netlink(NETLINK_NETFILTER) as link:
-            seen = SeenSource(trial.target.seen_as, link)
+        with OwnFlows() as flows:
+            if not trial.target.seen_as:
+                return source.run(lambda: run(flows.note))
+            seen = SeenSource(trial.target.seen_as, flows)
             tally = source.run(lambda: run(seen.note))
             return tally if tally.gap else seen.added_to(tally)
     except OSError as error:

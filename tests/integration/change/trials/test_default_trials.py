@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 import time
 from contextlib import ExitStack
@@ -148,3 +149,13 @@ def test_what_is_written_without_trials(site, case):
     by_default(site, **{"off": {"node_probe_expectations": False}, "accepted": {"nodenet_accept": [API]}}.get(case, {}))
     run = site.run("role", "--limit=node1", play={"strategy": "free"} if case == "free" else {}).ok()
     assert run.changed() and (TRYING in run.flat) == (case == "accepted")
+
+
+def test_the_connections_of_a_trial_do_not_count_as_use(site):
+    """Otherwise a review right after a write finds its Services in use, and refuses to remove the node."""
+    sender = tried(site, found(site))
+    assert [trial.has_worked for trial in sender.order.trials] == [True] * 4
+    site.hosts["node1"].run_module(trials, {"order": as_json(sender.order), "phase": "after"})
+    for family in ("ipv4", "ipv6"):
+        flows = site.hosts["node1"].exec("conntrack", "--dump", "--family", family)
+        assert not re.search(r"port=(53|5432)\b", flows), flows
