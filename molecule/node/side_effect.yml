@@ -75,6 +75,13 @@
       ansible.builtin.include_tasks: ../shared/tasks/run_playbook.yml
       vars:
         playbook: rollback
+        playbook_fails: true
+
+    # The restart has replaced all pods, so the old endpoints belong to others.
+    - name: Check that the rollback names the endpoints
+      ansible.builtin.assert:
+        that: "'default/web leads to 10.244.1.11, which another pod has now' in playbook_run.stdout.split() | join(' ')"
+        quiet: true
 
     - name: Check that the old rules and sets are restored
       ansible.builtin.command:
