@@ -4,7 +4,8 @@
 """Stops a run whose input has lost the Services that every cluster has, as an export of one namespace does.
 
 Two sources tell what the node had. Its rules also show what kube-proxy has written. The input of the last run also
-survives a flush, and as the last-applied configuration a reboot.
+survives a flush, and as the last-applied configuration a reboot. The rules of IPVS mode name no Services, but they
+show that the node is part of a real cluster.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import DataplanePlan
 from ..reconcile.definition import LastParams, PlanCheck
 from .arguments import ProxyParams
+from .ipvs.names import IPVS_SIGN
 from .mode import runs_beside_proxy
 from .modes import WRITABLE_MODES
 
@@ -44,10 +46,12 @@ class _CoreServices(NamedTuple):
         """Return the words for a message. ``services``: those that the node had."""
         if self.name:
             return f"the Service {self.prefix}"
-        return f"all Services of {self.namespace} ({first_names(sorted(services))})"
+        names = first_names(sorted(services))
+        return f"all Services of {self.namespace}" + (f" ({names})" if names else "")
 
 
 _CORE_SERVICES = (_CoreServices("default", "kubernetes"), _CoreServices("kube-system"))
+_IPVS_RULE = IPVS_SIGN.strip().removeprefix("-A KUBE-SERVICES ")
 
 
 def vanished_services_check(params: ProxyParams, objects: Sequence[Any] | None, context: RunContext,
@@ -69,8 +73,10 @@ def vanished_services_check(params: ProxyParams, objects: Sequence[Any] | None, 
             return
         earlier = {service for core in lacking for service in _in_rules(core, plans) if core.includes(service)}
         earlier = earlier or _in_last_input(lacking, last_params(), context.families())
+        had_all = any(rule == _IPVS_RULE for plan in plans
+                      for rule in WRITABLE_MODES[plan.name].service_rules_before(plan))
         vanished = [core.describe(filter(core.includes, earlier)) for core in lacking
-                    if any(map(core.includes, earlier))]
+                    if had_all or any(map(core.includes, earlier))]
         if vanished:
             raise _refusal(params, vanished)
 

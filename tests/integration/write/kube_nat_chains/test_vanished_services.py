@@ -87,6 +87,14 @@ def test_the_rules_alone_tell_what_the_node_had(nft_node, given, old_mode, new_m
     assert_refused(nft_node, NO_DNS, mode=new_mode, takeover=True, **given(SHOP, "remote_src"))
 
 
+@pytest.mark.parametrize("mode", MODES)
+def test_a_node_that_had_ipvs_mode_had_these_services(nft_node, given, mode):
+    nft_node.load("ipv4", "*nat\n:KUBE-SERVICES - [0:0]\n:KUBE-NODE-PORT - [0:0]\n-A PREROUTING -j KUBE-SERVICES\n"
+                          "-A KUBE-SERVICES -m addrtype --dst-type LOCAL -j KUBE-NODE-PORT\nCOMMIT\n")
+    assert_refused(nft_node, "all Services of kube-system", mode=mode, takeover=True, **given([*API, *SHOP]))
+    assert write(nft_node, mode=mode, takeover=True, **given(ALL))["changed"]
+
+
 @pytest.mark.parametrize("source", ["sent", "inline", "remote_src"])
 @pytest.mark.sampled(every=3)
 def test_the_last_applied_configuration_counts_after_a_reboot(nft_node, given, source):
