@@ -23,6 +23,8 @@ from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..agent.lock import locked
 from ..option_table import OptionTable, option
+from ..reconcile.owner import SERVICE_MODULE
+from ..runtime_files import is_running
 from ..state_dir import (
     AGENT,
     APPLIED,
@@ -85,6 +87,10 @@ def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any
     if changed and not options.check_mode:
         with locked(state_dir, "module node_agent"):
             install(state_dir, options.agent, options.agent_sha256)
+        if is_running(FOLLOW) and SERVICE_MODULE in _stored_modules(state_dir):
+            # It now restarts. The next node must wait until this one answers the health checks again.
+            from ..agent.followed_input import wait_for_follower
+            wait_for_follower(state_dir, SERVICE_MODULE)
     return {"changed": changed, "path": agent_path(state_dir), "python": lasting_python(), "launcher": UNIT_LAUNCHER}
 
 

@@ -6,3 +6,4 @@
     nodenet_task_options:
       state_dir: follow_state_dir
   register: follow_installed_agent
+  throttle: "{{ follow_restarts_at_once }}"

@@ -48,3 +48,4 @@
     follow_ends_by_itself: >-
       {{ follow_installed_agent is changed and follow_agent in follow_old_unit.status.get('ExecStart', '').split() }}
   when: not ansible_check_mode or follow_unit is not changed
+  throttle: "{{ follow_restarts_at_once }}"

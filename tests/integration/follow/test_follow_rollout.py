@@ -255,3 +255,20 @@ def test_another_state_directory_restarts_the_follower(tmp_path: Path) -> None:
             site.playbook("follow", "node1", follow_state_dir=folder).ok()
             pid = machine.exec("systemctl", "show", "--value", "--property=MainPID", UNIT).strip()
             assert folder in machine.exec("cat", f"/proc/{pid}/cmdline")
+
+
+def test_followers_restart_one_after_the_other(tmp_path: Path) -> None:
+    with ExitStack() as cleanup:
+        site = Site(cleanup, tmp_path)
+        for name in ("apply", "follow"):
+            site.playbook(name, "nodes", nodenet_commit_confirm=False).ok()
+        for machine in site.machines.values():
+            # With another checksum, it counts as another version.
+            machine.exec("sh", "-ec", "cd /var/lib/nodenet/agent; old=$(readlink nodenet.pyz); "
+                                      "{ cat $old; echo; } >old.pyz; ln -sf old.pyz nodenet.pyz")
+            machine.exec("systemctl", "restart", UNIT)
+        for variables in ({}, {"follow_sync_period": 17}):
+            start = time.monotonic()
+            site.playbook("follow", "nodes", **variables).ok()
+            first, second = sorted(machine.last_restart(UNIT) for machine in site.machines.values())
+            assert start < first[0] < first[1] < second[0] < second[1]
