@@ -126,6 +126,13 @@
       ansible.builtin.include_tasks: ../shared/tasks/run_playbook.yml
       vars:
         playbook: rollback
+        playbook_fails: true
+
+    # The restart has replaced the pods of node-2, so its old endpoints belong to others.
+    - name: Check that the rollback names the node with dead endpoints
+      ansible.builtin.assert:
+        that: "'Services have dead endpoints on node-2.' in playbook_run.stdout"
+        fail_msg: "{{ playbook_run.stdout }}"
 
     - name: Check the rollback
       ansible.builtin.include_tasks: tasks/check_rolled_back.yml

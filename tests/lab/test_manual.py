@@ -151,5 +151,8 @@ def test_the_runbook_with_plan_and_apply(lab):
     assert "3 nodes: 3 changed" in applied
     assert "3 nodes: 3 ok" in lab.playbook("verify").ok().stdout
     assert "3 nodes: 3 rolled back" in lab.playbook("rollback").ok().stdout
+    for name in lab.proxies:
+        # The connection of the example's probe would count as use for two minutes.
+        lab.exec(name, "conntrack", "--flush")
     assert "3 nodes: 3 changed" in lab.playbook("remove").ok().stdout
     assert "KUBE-SVC" not in lab.exec("node1", "iptables-save")
