@@ -28,9 +28,13 @@ def read_used_names(request: Mapping[str, Any] | None) -> dict[str, list[str]]:
         return {name: [] for name in request["names"]}
 
 
-def store_used_names(state_dir: str, names: Mapping[str, Sequence[str]]) -> list[str]:
-    """Replace the record. Return a warning if that fails."""
+def store_used_names(state_dir: str, names: Mapping[str, Sequence[str]], keeps_others: bool = False) -> list[str]:
+    """Replace the record, or add to it. Return a warning if that fails."""
+    if keeps_others and not names:
+        return []
     try:
+        if keeps_others:
+            names = {**(StateDir(state_dir).read_json(*USED_NAMES) or {}).get("names", {}), **names}
         if names:
             StateDir(state_dir).write_json({"names": names}, *USED_NAMES)
         else:

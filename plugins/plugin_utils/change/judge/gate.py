@@ -38,6 +38,8 @@ class Gate(NamedTuple):
     lasting: Sequence[str] = ()
     #: The names from the command line. They hold even if a lasting one is the same, and is used up.
     of_command: Sequence[str] = ()
+    #: Whether the command line replaces a variable, so that its lasting names are unknown.
+    hides_names: bool = False
 
     @classmethod
     def of(cls, variables: Variables) -> Gate:
@@ -53,7 +55,8 @@ class Gate(NamedTuple):
         of_command = [name for name in _ACCEPTING if name in variables.extra]
         others = _items(variables, (name for name in _ACCEPTING if name not in of_command))
         return cls.of_modules(by_module, _items(variables, _ACCEPTING))._replace(
-            lasting=list(filter(is_plain_name, others)), of_command=_items(variables, of_command))
+            lasting=list(filter(is_plain_name, others)), of_command=_items(variables, of_command),
+            hides_names=bool(of_command))
 
     @classmethod
     def of_modules(cls, by_module: Mapping[str, Sequence[str]], accepted: Sequence[str]) -> Gate:

@@ -195,7 +195,8 @@ class NodeWrite:
             return None
         lasting = self._settings.gate.lasting
         used = {**self._modules.record.used_names, **(ReviewStore.read().verdict_notes.used_names if lasting else {})}
-        return {"state_dir": self._settings.state_dir, "names": {name: used[name] for name in lasting if name in used}}
+        return {"state_dir": self._settings.state_dir, "names": {name: used[name] for name in lasting if name in used},
+                "keeps_others": self._settings.gate.hides_names}
 
     def task_result(self) -> dict[str, Any]:
         """Return the result of the task."""

@@ -71,3 +71,14 @@ def test_the_same_name_on_the_command_line_does_not_renew_it(tmp_path):
         site.write(nodenet_accept="shop/web").ok()
         site.export(without=["shop/web"])
         assert site.is_refused("are refused")
+
+
+def test_a_variable_that_the_command_line_hides_keeps_its_used_names(tmp_path):
+    with ExitStack() as stack:
+        site = Site(stack, tmp_path, "role")
+        site.set(nodenet_accept=["shop/web"], **NARROW)
+        site.write().ok()
+        site.set(nodenet_accept=["shop/web"], kube_nat_masquerade_all=True, **NARROW)
+        assert site.write(nodenet_accept="shop/other").ok().changed()
+        site.export(without=["shop/web"])
+        assert site.is_refused("are refused")
