@@ -1,4 +1,13 @@
 ---
+- name: Drain the nodes
+  hosts: nodes
+  tasks:
+    # The removal is refused while tracked connections use the rules.
+    - name: Forget the connections of the checks
+      ansible.builtin.command:
+        argv: [conntrack, --flush]
+      changed_when: true
+
 - name: Remove everything
   ansible.builtin.import_playbook: metal.nodenet.remove
   vars:

@@ -80,5 +80,6 @@ def test_a_file_then_the_role_then_removal(fleet, network):
     _check_service_and_masquerading(network, "10.96.0.1")
     _check_floating_ip(network)
     assert "-A cali-cidr-block -d 10.96.0.0/12" in network.node.save("ipv4")
+    network.node.exec("conntrack", "--flush")
     _run(fleet, REMOVE)
     assert not re.search("KUBE-|cali-", network.node.save("ipv4"))
