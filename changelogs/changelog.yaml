@@ -384,6 +384,8 @@ releases:
         - Change windows - A rollback announces no address that another node holds.
         - Diagnosis - An address is in effect only if its replies return.
         - Follow - An invalid Service or EndpointSlice no longer stops all updates.
+        - Follow - Its playbook restarts one follower at a time.
+        - Input - A partial export is refused after IPVS mode, too.
         - Modules (can change rules) - A node reaches its announced addresses. A pod
           with ``ports`` keeps its source at its own Service.
         - Modules - A floating IP no longer passes to the next pod at its address.
@@ -407,6 +409,7 @@ releases:
         - Modules - Only a process with ``NET_ADMIN`` counts as kube-proxy or Felix.
     fragments:
       - 0.15.0.yml
+      - last.yml
       - release-0.15.0.yml
     modules:
       - description: Let only some clients connect to ports of a node or of a floating
