@@ -15,6 +15,7 @@ import time
 import traceback
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ..agent.last_input import items_in
@@ -29,6 +30,7 @@ from ..netfilter.nftables.egress_rules import rule_in, source_name_of
 from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK, Network
+from ..pods.local import LOCAL_PODS
 from ..reconcile.outlook_fields import CausedPart, FoundCauses, FoundUse, PatchCause
 from ..reconcile.result import ModuleEdits
 from ..reconcile.use import LostRow, find_use
@@ -106,6 +108,12 @@ def find_causes(whole: WholeRun, runs: Sequence[ModuleRun], edits: ModuleEdits,
 
 def _use(lost: Sequence[LostRow], whole: WholeRun) -> FoundUse:
     use = find_use(lost)
+    if outside := [path for paths in use["paths"].values() for path in paths if not path["is_inside"]]:
+        # Without a pool, neither rules nor routes show the pods on a bridge.
+        with suppress(NetfilterError):
+            pods = {address for pod in whole.node.read(LOCAL_PODS) for address in pod.addresses}
+            for path in outside:
+                path["is_inside"] = path["client"] in pods
     use["pools_with_pods"] = []
     for rules in (change.before for change in whole.changes):
         on_links = Surroundings.of(whole.node.read(NETWORK), rules.family).on_links(rules.local)

@@ -158,6 +158,27 @@ def test_an_empty_table_shows_no_use_only_if_a_rule_needs_tracking(tmp_path, rul
     assert uses(read_fleet(tmp_path / "results", ["node1"], {})) == [("blocked range 192.0.2.0/24", text)]
 
 
+def test_a_pod_on_a_bridge_is_no_client_outside(tmp_path):
+    with node() as host, node() as pod, node() as server:
+        host.exec("ip", "-batch", "-", text=(
+            f"link add cni0 up type bridge\naddr add 10.244.1.1/24 dev cni0\n"
+            f"link add veth1 up master cni0 type veth peer name eth0 netns {pod.name}\n"
+            f"link add eth0 up type veth peer name eth0 netns {server.name}\naddr add 192.0.2.11/24 dev eth0"))
+        pod.exec("ip", "-batch", "-", text="link set eth0 up\naddr add 10.244.1.5/24 dev eth0\n"
+                                           "route add default via 10.244.1.1")
+        server.exec("ip", "-batch", "-", text="link set eth0 up\naddr add 192.0.2.50/24 dev eth0")
+        host.exec("sysctl", "-qw", "net.ipv4.ip_forward=1")
+        host.iptables("-t", "nat", "-A", "POSTROUTING", "-s", "10.244.1.0/24", "-j", "MASQUERADE")
+        old, new = (ForkedModules(host, {"service_loop_block": {
+            "cidrs": cidrs, "backend": "nft", "state_dir": str(tmp_path / "state"), "remember": True}})
+            for cidrs in (["10.96.0.0/12"], ["10.96.0.0/12", "192.0.2.48/28"]))
+        old.results(check=False)
+        with server.listen("192.0.2.50", 80), pod.connect("192.0.2.50", 80):
+            record_plan(new.plan(), tmp_path / "results", "node1", Gate(["losses"]))
+    assert uses(read_fleet(tmp_path / "results", ["node1"], {})) == [
+        ("blocked range 192.0.2.48/28", "in use: 1 connection from 10.244.1.5, to 192.0.2.50:80")]
+
+
 def test_each_loss_has_its_reason(nodes):
     nodes.connect("pod1-244", FLOATING)
     for host in NODES:
