@@ -51,6 +51,10 @@ def assert_only_masquerading(cluster):
 
 def test_each_entry_has_its_effect(cluster):
     assert_only_masquerading(cluster)
+    for name in cluster.nodes:
+        # These connections would make "keep" a loss.
+        cluster.exec(name, "conntrack", "--delete", "--dst", OFFICE[0])
+        cluster.exec(name, "conntrack", "--delete", "--family", "ipv6", "--dst", OFFICE[1])
     assert "4 expectations: 4 work" in cluster.play("site.yml").ok().flat
     assert_mail_works(cluster, 1)
     for number, addresses in cluster.addresses.items():
