@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Stops a run that would remove rules from a node only because a kind of objects was not read."""
+"""Stops a run that would remove rules from a node only because a kind of objects was not read.
+
+A ``Sign`` describes a rule that only such objects can have caused, as a rule in ``cali-fip-dnat`` shows a floating IP.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The tasks that give new nodes the options of the others, between the look and the verdict.
 
+An *offer* has the options of kube-proxy that a node has found in its own rules or configuration. A new node has none,
+so it *asks*. Its options are *provisional* if it has got its rules while the others could not be read.
+
 The look of a new node waits until all hosts of its batch have made their offers. Those of other batches, and those
 beyond ``--limit``, have no look, so some are read here. ``kube_proxy/detect/other_nodes.py`` decides on the new node.
 """
