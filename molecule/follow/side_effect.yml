@@ -5,7 +5,7 @@
   tasks:
     - name: Delete the pod web-1-1
       ansible.builtin.shell:
-        cmd: kill $(ip netns pids web-1-1) && ip netns delete web-1-1
+        cmd: pkill --full 'packets.py serve web-1-1$' && ip netns delete web-1-1
       changed_when: true
 
 - name: Follow the cluster
