@@ -166,8 +166,8 @@ def test_the_review_and_the_audit_compare_the_source(site):
         set_egress(site, ("shop/*", OTHER[4]), seen_as="keep")
         site.run("role", "--check", "--limit=node1").failed(
             "BREAK", f"the server sees {OTHER[4]}: masqueraded by the egress entry for shop/")
-    # The export still has the pod that has ended.
-    set_egress(site, ("shop/*", OWN[4]))
+    # The export still has the pod that has ended. Its end is no change, so the write needs an edit.
+    set_egress(site, ("shop/pod1", OWN[4]), ("shop/*", OWN[4]))
     assert "1 expectation: 1 works" in site.run("role", "--limit=node1").ok().flat
     site.run("verify", "--limit=node1", nodenet_connect=True).ok()
     translate(site, OTHER[4])
