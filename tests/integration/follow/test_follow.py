@@ -11,7 +11,6 @@ import socket
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -169,6 +168,8 @@ def test_rules_of_an_older_cluster_file_are_corrected(agent: Agent, api: Cluster
         program.wait_until_current(api)
         current = rules(agent)
         with program.paused():
+            # Otherwise the run would use the saved objects.
+            (agent.folder / "follow/followed.json").unlink(missing_ok=True)
             apply_cluster(agent, CLUSTER)
             assert rules(agent) != current
         program.wait(lambda: rules(agent) == current)
@@ -311,10 +312,10 @@ def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) ->
         api.errors[path] = 500
         before = rules(nft_agent)
         # The last list arrives while an update waits for another program.
-        with ExitStack() as stack:
-            with locked(nft_agent.state, "test"):
-                program = stack.enter_context(follower(nft_agent))
-                program.wait_for_log("BGPConfiguration: ")
+        with follower(nft_agent) as program:
+            program.wait_for_log("BGPConfiguration: ")
+            with locked(nft_agent.state, "test", 30):
+                api.put(CLUSTER[-1])
                 del api.errors[path]
                 program.wait_for_log("BGPConfiguration: up to date again")
             program.wait(lambda: (nft_agent.status()["follow"] or {}).get("waiting_for") == [])

@@ -149,11 +149,16 @@ def test_the_unit_lets_the_follower_find_a_pod_and_announce_it_and_remove_leaves
                      {"external": announced, "endpoint": "mail/smtp-0", "announce": True, "ports": [25]}]}
     site.api.put(running_pod("mail/smtp-0", "node2", "10.244.2.25"))
     site.export(POD)
+    site.machine.exec("mkdir", "-p", "/var/lib/cni/results", "/var/log/pods")
     site.play("node", "follow", **variables)
     site.outside.ip("neigh", "add", announced, "dev", "eth0", "lladdr", "02:00:00:00:00:99", "nud", "stale")
     site.machine.exec("sh", "-ec", "ip netns add mail; ip link add veth25 up master cni0 type veth peer eth0 netns mail"
                                    f"; ip -n mail address add {address}/24 dev eth0")
-    site.api.put(running_pod("mail/smtp-0", "node1", address))
+    site.machine.exec("sh", "-c", 'echo "$0" >/var/lib/cni/results/mail-eth0', json.dumps({
+        "kind": "cniCacheV1", "containerId": "mail", "ifName": "eth0",
+        "cniArgs": [["K8S_POD_NAMESPACE", "mail"], ["K8S_POD_NAME", "smtp-0"], ["K8S_POD_UID", "mail"]],
+        "result": {"interfaces": [{"name": "eth0", "sandbox": "/run/netns/mail"}],
+                   "ips": [{"address": f"{address}/24"}]}}))
     wait_until(lambda: f"saddr {address} ip daddr 203.0.113.0/24" in site.node.exec("nft", "list", "ruleset"),
                "the pod has its entry")
     wait_until(lambda: "00:99" not in site.outside.ip("neigh", "show", announced), "the router is told")

@@ -202,6 +202,8 @@ def change_and_roll_back(site: Site) -> None:
             expect(mode, masquerades)
             then()
 
+        # In nftables mode, the node port closes on the address of the bridge.
+        variables["nodenet_accept"] = "default/ingress"
         return site.apply("node2", under_guard, kube_nat_mode=mode, kube_nat_masquerade_all=masquerades, **variables)
 
     def wait_for_timer() -> None:
