@@ -104,7 +104,7 @@ def test_rules_of_ipvs_mode_and_of_two_modes_are_named(host):
     write(host, **CLUSTER, mode="nftables")
     host.load("ipv4", "*nat\n:KUBE-SERVICES - [0:0]\n:KUBE-NODE-PORT - [0:0]\n"
                       "-A KUBE-SERVICES -m addrtype --dst-type LOCAL -j KUBE-NODE-PORT\nCOMMIT\n")
-    assert planned(host, **CLUSTER, mode="iptables") == [("mode", "ipvs and nftables", "iptables")]
+    assert planned(host, **CLUSTER, mode="iptables", allow_empty=True) == [("mode", "ipvs and nftables", "iptables")]
 
 
 @pytest.mark.slow
