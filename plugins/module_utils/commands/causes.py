@@ -111,7 +111,8 @@ def _use(lost: Sequence[LostRow], whole: WholeRun) -> FoundUse:
     if outside := [path for paths in use["paths"].values() for path in paths if not path["is_inside"]]:
         # Without a pool, neither rules nor routes show the pods on a bridge.
         with suppress(NetfilterError):
-            pods = {address for pod in whole.node.read(LOCAL_PODS) for address in pod.addresses}
+            pods = {address for pod in whole.node.read(LOCAL_PODS) if pod.name or pod.uid
+                    for address in pod.addresses}
             for path in outside:
                 path["is_inside"] = path["client"] in pods
     use["pools_with_pods"] = []

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
 from support.drivers.planning import ForkedModules, record_plan
+from support.fakes.kubelet import shown_name
 from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.networks.window_network import CLIENT, FAR, NODES, WindowNetwork
@@ -159,7 +160,7 @@ def test_an_empty_table_shows_no_use_only_if_a_rule_needs_tracking(tmp_path, rul
 
 
 def test_a_pod_on_a_bridge_is_no_client_outside(tmp_path):
-    with node() as host, node() as pod, node() as server:
+    with node() as host, node() as pod, node() as server, shown_name(pod, "shop/cart", ["10.244.1.5"]):
         host.exec("ip", "-batch", "-", text=(
             f"link add cni0 up type bridge\naddr add 10.244.1.1/24 dev cni0\n"
             f"link add veth1 up master cni0 type veth peer name eth0 netns {pod.name}\n"
