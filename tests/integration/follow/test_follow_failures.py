@@ -113,7 +113,7 @@ def test_the_watch_of_nodes_follows_the_options(make_site):
 def test_a_run_beside_kube_proxy_stores_options_and_the_follower_begins_at_its_end(make_site, tmp_path, mode):
     site = make_site(is_handover=True, mode=mode, sync_period=3600)
     with running("kube-proxy", site.node, tmp_path):
-        site.program.wait_for_log("kube-proxy is running")
+        site.program.wait_for_log("and keeps the Services")
         assert "hand over" in site.attempt(mode=mode, masquerade_bit=12)["msg"]
         for run_id, end in (("run-1", "rolled_back"), ("run-2", "confirmed")):
             site.agent.armed(run_id)
