@@ -56,6 +56,8 @@ PREVIOUS = "previous"
 FOLLOW = "follow"
 #: Exists if the node wants the sysctl route_localnet after a boot. Its text is only for readers.
 LOCALNET = "route-localnet"
+#: Exists while an operator has opened the ingress filter.
+OPENED_FILTER = "opened-filter"
 LOCK = "lock"
 LOG = "guard.log"
 

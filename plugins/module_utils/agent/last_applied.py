@@ -8,7 +8,8 @@ from __future__ import annotations
 import gzip
 import hashlib
 import os
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any, NamedTuple
 
 from ..cluster.lenient import mappings_among, value_at
@@ -26,6 +27,8 @@ MODULE_ORDER = ("ingress_filter", "kube_nat_chains", "calico_masq", "floating_ip
 
 #: A module's parameters, as Ansible validated them. They are stored as JSON.
 Params = dict[str, Any]
+#: Gets a module whose configuration cannot be read, and the error.
+OnDamage = Callable[[str, StateError], None]
 
 #: Parameters that concern a single run are not stored. These are their values when the node agent repeats a run.
 _SINGLE_RUN: Params = {"remember": False, "guard": None, "expect_plan": None, "diff_limit": 1, "state_dir": "",
@@ -246,15 +249,38 @@ def read(state_dir: StateDir, folder: str, module: str) -> Configuration | None:
     return None if found is None else Configuration.from_json(found, state_dir.file(folder, module + ".json"), module)
 
 
-def read_all(state_dir: StateDir) -> Iterator[Configuration]:
-    """Read all last-applied configurations, in ``MODULE_ORDER``."""
+def read_all(state_dir: StateDir) -> list[Configuration]:
+    """Read all last-applied configurations, in ``MODULE_ORDER``. Raises ``StateError`` if any file is damaged."""
+    check_names(state_dir)
+    return read_each(partial(read, state_dir, APPLIED))
+
+
+def check_names(state_dir: StateDir) -> None:
+    """Raise ``StateError`` if a file among the last-applied configurations belongs to no module."""
     unknown = [name for name in state_dir.names(APPLIED) if name not in {module + ".json" for module in MODULE_ORDER}]
     if unknown:
         raise StateError(f"{state_dir.file(APPLIED, unknown[0])} does not belong to any module. Remove it.")
+
+
+def read_each(read_module: Callable[[str], Configuration | None],
+              on_damage: OnDamage | None = None) -> list[Configuration]:
+    """Return the configurations with rules that ``read_module`` returns, in ``MODULE_ORDER``.
+
+    ``on_damage`` gets each module that cannot be read, and the others are still returned. Without it, the
+    ``StateError`` is raised. The rules of such a module are unknown, so the caller must leave them as they are.
+    """
+    configurations = []
     for module in MODULE_ORDER:
-        found = read(state_dir, APPLIED, module)
-        if found is not None:
-            yield found
+        try:
+            configuration = read_module(module)
+        except StateError as error:
+            if on_damage is None:
+                raise
+            on_damage(module, error)
+            continue
+        if configuration is not None and configuration.params is not None:
+            configurations.append(configuration)
+    return configurations
 
 
 def has_configuration(state_dir: StateDir, module: str) -> bool:

@@ -26,6 +26,7 @@ from ..stored.formats import LAST_APPLIED
 from .commit_confirm.guard import configurations_in_force
 from .last_applied import Configuration, has_configuration, refer_to_copy, store_cluster_file
 from .lock import locked
+from .opened_filter import is_opened
 from .own_entries import has_filter, has_pod_names
 
 if TYPE_CHECKING:
@@ -112,7 +113,7 @@ def filter_configuration(state_dir: StateDir) -> Configuration | None:
     in_force = configurations_in_force(state_dir) if has_configuration(state_dir, INGRESS_MODULE) else ()
     configuration = next((stored for stored in in_force if stored.module == INGRESS_MODULE),
                          None) or read_unstored(state_dir, INGRESS_MODULE)
-    return configuration if is_watched(configuration) else None
+    return configuration if is_watched(configuration) and not is_opened(state_dir) else None
 
 
 def needs_follower(state_dir: StateDir) -> bool:

@@ -9,14 +9,17 @@ import os
 import re
 import shlex
 import time
+from functools import partial
 from typing import Any, NamedTuple
 
-from ...state_dir import DEFAULT_PATH, GUARD, PENDING, StateDir
-from ...stored.format import StateError
+from ...netfilter.nftables.own_table import INGRESS_MODULE
+from ...state_dir import APPLIED, DEFAULT_PATH, GUARD, PENDING, StateDir
+from ...stored.format import NewerFormatError, StateError
 from .. import last_applied
 from ..installed_agent import agent_path
-from ..last_applied import MODULE_ORDER, Configuration
+from ..last_applied import Configuration, OnDamage
 from ..launcher import lasting_python
+from ..opened_filter import is_opened
 from . import clock
 
 #: Exists while a guard is armed.
@@ -103,15 +106,32 @@ def read_armed(state_dir: StateDir) -> ArmedGuard | None:
     return ArmedGuard(**{field: found[field] for field in _FIELDS})
 
 
-def configurations_in_force(state_dir: StateDir) -> list[Configuration]:
-    """Return the configurations that the rules belong to: until its guard expires, those of an unconfirmed run."""
-    configurations = {configuration.module: configuration for configuration in last_applied.read_all(state_dir)}
-    armed = read_armed(state_dir)
-    for module in MODULE_ORDER if armed and not armed.expired else ():
-        if pending := last_applied.read(state_dir, PENDING, module):
-            configurations[module] = pending
-    return [configurations[module] for module in MODULE_ORDER
-            if module in configurations and configurations[module].params is not None]
+def configuration_in_force(state_dir: StateDir, module: str) -> Configuration | None:
+    """Return the configuration that a module's rules belong to: until its guard expires, that of an unconfirmed run.
+
+    An opened filter has none. This reads no file of another module. Raises ``StateError`` if its own is damaged.
+    """
+    if module == INGRESS_MODULE and is_opened(state_dir):
+        return None
+    is_pending = state_dir.exists(PENDING, module + ".json") and _may_be_confirmed(state_dir)
+    configuration = last_applied.read(state_dir, PENDING if is_pending else APPLIED, module)
+    return None if configuration is None or configuration.params is None else configuration
+
+
+def _may_be_confirmed(state_dir: StateDir) -> bool:
+    try:
+        armed = read_armed(state_dir)
+    except NewerFormatError:
+        raise
+    except StateError:
+        # A guard whose file is damaged cannot be confirmed. Healing reports the file.
+        return False
+    return armed is not None and not armed.expired
+
+
+def configurations_in_force(state_dir: StateDir, on_damage: OnDamage | None = None) -> list[Configuration]:
+    """Return :func:`configuration_in_force` of all modules. ``on_damage``: see ``last_applied.read_each``."""
+    return last_applied.read_each(partial(configuration_in_force, state_dir), on_damage)
 
 
 def is_rolling_back(state_dir: StateDir) -> bool:
