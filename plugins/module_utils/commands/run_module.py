@@ -48,7 +48,7 @@ from ..trace.model.limits import MOST_DESTINATIONS
 from .internal_options import unpacked
 from .last_rules import offer_last_rules
 from .module_exit import WARNINGS, exit_with, outcome_of
-from .pod_service import follow_pods_if_needed
+from .pod_service import follow_pods_if_needed, stays_missing
 from .rule_modules import definition_of
 
 if TYPE_CHECKING:
@@ -111,8 +111,10 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
         params = unpacked(module.params, definition.options.argument_spec())
         params["remember"] = params["remember"] or _updates_stored(definition.name, params)
         result = _run(definition, params, module.check_mode, warnings)
-        writes = params["state"] in ("present", "absent") and not (module.check_mode or params["saves"])
-        if writes and definition.name in PREFIXES:
+        if definition.name not in PREFIXES or params["state"] not in ("present", "absent") or params["saves"]:
+            return result
+        result["changed"] = result["changed"] or stays_missing(params["state_dir"])
+        if not module.check_mode:
             follow_pods_if_needed(params["state_dir"], warnings.append)
         return result
 

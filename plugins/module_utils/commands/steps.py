@@ -41,6 +41,7 @@ from .missing_input import check_unmanaged, has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .noted_runs import note_run, read_noted_runs
 from .pod_service import follow_pods_if_needed
+from .pod_service_step import POD_SERVICE, pod_service_result
 from .rule_modules import definition_of, mode_after
 from .run_module import ORIGINS, OpenResult, module_result, validated_run
 from .service_writer import is_kept_by_proxy, note_writer_change
@@ -64,8 +65,8 @@ def main() -> None:
                             "used_names": {"type": "dict"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
-    run, steps, request = _StepsRun(module.check_mode, module._diff), module.params["steps"], module.params["outlook"]
-    selection = module.params["selection"]
+    steps, request, selection = module.params["steps"], module.params["outlook"], module.params["selection"]
+    run = _StepsRun(steps, module.check_mode, module._diff)
     if selection and _is_kept_by_proxy(steps, selection):
         exit_with(module, lambda: {"changed": False, KEPT_BY_PROXY: True})
     unmanaged = _unmanaged_warnings(module, steps, selection)
@@ -76,7 +77,8 @@ def main() -> None:
     else:
         run.look(steps)
         run.find_cut_bridges(steps)
-    if not (module.check_mode or run.checked):
+    # The step has started the service, or leaves that to the write.
+    if not (module.check_mode or run.checked or run.results.get(POD_SERVICE, {}).get("changed")):
         _follow_pods(steps, run.results)
     _note_pods(module.params["exported_pods"])
     run.warn(unmanaged)
@@ -157,8 +159,8 @@ def _other_guard(steps: Sequence[_Step]) -> _Result:
 class _StepsRun:
     """One execution."""
 
-    def __init__(self, is_check: bool, with_diff: bool) -> None:
-        self._is_check, self._with_diff = is_check, with_diff
+    def __init__(self, steps: Sequence[_Step], is_check: bool, with_diff: bool) -> None:
+        self._steps, self._is_check, self._with_diff = steps, is_check, with_diff
         self._is_real_run = not is_check
         self.results: dict[str, _Result] = {}
         #: The modules whose results are those of check mode.
@@ -341,6 +343,9 @@ class _StepsRun:
     def _result(self, step: _Step, may_write: bool) -> _Result | None:
         """Return None if the step would write but must not."""
         options = self._options(step)
+        if step["module"] == POD_SERVICE:
+            return pod_service_result(options["state_dir"], self._steps, self.results, self._is_check or not may_write,
+                                      self._with_diff)
         if step["module"] not in MODULE_ORDER:
             return self._command_result(step["module"], options, self._is_check or not may_write)
         definition = definition_of(step["module"])

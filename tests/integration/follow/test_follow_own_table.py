@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floati
 from support.fakes.cluster_api import cluster_api
 from support.fakes.programs import running
 from support.harness.follower import follower, write_options
+from support.harness.waiting import wait_until
 from support.networks.addressed_node import (
     BILLING,
     ENTRY,
@@ -59,6 +60,21 @@ def test_entries_follow_their_pods_and_the_nodes(site):
         api.put(cluster_node(2, NEW_NODE))
         program.wait(lambda: site.tables().count(NEW_NODE) == 2 and site.announcements())
         assert site.works()
+
+
+def test_the_service_has_the_pods_and_the_saved_nodes_while_the_follower_is_stopped(site):
+    site.run(egress_nat, entries=[ENTRY])
+    site.agent.install()
+    with followed(site, sync_period=600) as (api, program):
+        api.put(cluster_node(2, NEW_NODE))
+        program.wait(lambda: NEW_NODE in site.tables())
+        program.process.terminate()
+        program.process.wait()
+        site.start_pod("billing/job", "10.244.1.9")
+        wait_until(lambda: "10.244.1.9" in site.tables(), "the new pod has its rule", 30)
+        assert NEW_NODE in site.tables()
+        with follower(site.agent):
+            wait_until(lambda: not site.node.pod_followers(), "the service has handed over", 30)
 
 
 @pytest.mark.slow

@@ -126,8 +126,9 @@ class PodSite:
     def has_pod_service(self):
         return self.property_of(PODS, "LoadState") != "not-found" or bool(self.node.pod_followers())
 
-    def check_start_of_kubelet(self, states):
-        assert (self.machine.root / "run/at-start").read_text().split() == states, self.machine.log
+    def check_start_of_kubelet(self, unit):
+        states = dict(zip((PODS, FOLLOW), (self.machine.root / "run/at-start").read_text().split()))
+        assert states[unit] == "active", self.machine.log
         # A service writes this file after its first update.
         assert "pods-status" in (self.machine.root / "run/files-at-start").read_text()
         assert self.machine.exec("systemctl", "--failed", "--no-legend") == "", self.machine.log
@@ -149,12 +150,15 @@ def test_the_service_survives_a_kill_and_a_reboot_and_remove_leaves_nothing(site
     site.start_pod("billing/early", "10.244.1.25")
     site.wait_for_source("billing/early", BILLING)
     assert site.property_of(PODS, "MainPID") not in ("0", killed)
+    killed = site.property_of(PODS, "MainPID")
+    site.machine.exec("systemctl", "kill", "--signal=TERM", PODS)
+    wait_until(lambda: site.property_of(PODS, "MainPID") not in ("0", killed), "the service has restarted", 30)
     # The cache of the CNI has had all pods so far.
     site.start_pod("billing/uncached", "10.244.1.27", "logs")
     site.wait_for_source("billing/uncached", BILLING)
 
     site.boot()
-    site.check_start_of_kubelet(["active", "inactive"])
+    site.check_start_of_kubelet(PODS)
     assert "10.244.1.25" not in site.node.exec("nft", "list", "ruleset")
     site.check_new_pods()
 
@@ -181,7 +185,7 @@ def test_check_mode_starts_nothing_and_the_service_ends_with_the_last_entry(site
     assert not site.has_pod_service()
 
 
-def test_healing_finds_the_pods_while_the_service_is_stopped(site):
+def test_healing_finds_the_pods_and_starts_a_stopped_service(site):
     site.play()
     site.machine.exec("systemctl", "stop", PODS)
     site.start_pod("mail/smtp-0", "10.244.1.25")
@@ -189,7 +193,9 @@ def test_healing_finds_the_pods_while_the_service_is_stopped(site):
     assert site.seen_as("billing/job") is None
     site.machine.exec("systemctl", "start", "nodenet-heal")
     assert [site.seen_as(name) for name in ("mail/smtp-0", "billing/job")] == [FLOATING_IP, BILLING]
-    site.play("site.yml", "--check")
+    assert site.property_of(PODS, "ActiveState") == "active"
+    site.machine.exec("systemctl", "stop", PODS)
+    assert changed(site.play("site.yml", "--check")) == {"node1": 1}
     assert not site.has_pod_service()
     site.play()
     assert site.property_of(PODS, "ActiveState") == "active"
@@ -206,8 +212,14 @@ def test_the_follower_takes_the_pods_over_needs_no_api_for_them_and_gives_them_b
     assert "pods-status" in site.machine.exec("ls", "/run/nodenet")
 
     site.boot(has_silent_api=True)
-    site.check_start_of_kubelet(["inactive", "active"])
+    site.check_start_of_kubelet(FOLLOW)
+    wait_until(lambda: not site.has_pod_service(), "the service for pods has ended", 10)
     site.check_new_pods()
+
+    site.machine.exec("systemctl", "stop", FOLLOW)
+    site.check_new_pods()
+    site.machine.exec("systemctl", "start", FOLLOW)
+    wait_until(lambda: not site.has_pod_service(), "the service for pods has ended", 10)
 
     site.play("metal.nodenet.follow", follow_state="absent")
     assert site.property_of(PODS, "ActiveState") == "active"

@@ -4,7 +4,7 @@
 """``nodenet.pyz follow``: wait for changes of the cluster and of the node's pods, and keep its rules up to date.
 
 One loop serves two sources of events. ``cluster_source.py`` needs the credentials that the role ``follow`` installs.
-``pod_source.py`` needs nothing, and runs alone on a node without that role.
+``pod_source.py`` needs nothing, and runs alone while no follower of the cluster does.
 """
 
 from __future__ import annotations
@@ -16,16 +16,19 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
+from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import start_again
 from ...runtime_files import FOLLOW_PODS, FOLLOW_STARTS, is_running, read_runtime_file, running, write_runtime_file
 from ...state_dir import FOLLOW, StateDir
+from .. import pod_unit
 from ..commit_confirm.guard import is_unfinished
 from ..pod_entries import needs_follower
 from .filter_watch import FilterWatch
 from .holder import AddressHolder
 from .loop import EventSource, Log, Loop
 from .pod_source import PodSource
+from .saved_objects import SavedObjects
 from .systemd import notify
 
 #: The program notices within so many seconds that another run has changed the node.
@@ -40,6 +43,22 @@ _POD_NICENESS = -10
 
 def follow(state_dir: StateDir, log: Log) -> None:
     """Follow the cluster and the pods until a signal stops the program. Raises ``NetfilterError`` at the start."""
+    try:
+        _follow_cluster(state_dir, log)
+    finally:
+        _leave_pods_to_service(state_dir, log)
+
+
+def _leave_pods_to_service(state_dir: StateDir, log: Log) -> None:
+    """Start the service for pods, because this program may stay stopped."""
+    try:
+        if pod_unit.is_missing(state_dir):
+            pod_unit.start(state_dir)
+    except NetfilterError as error:
+        log(f"the service for pods does not take over: {error}")
+
+
+def _follow_cluster(state_dir: StateDir, log: Log) -> None:
     # The pods alone need no client of the API.
     from .cluster_source import ClusterSource
     from .options import read_options
@@ -55,22 +74,28 @@ def follow(state_dir: StateDir, log: Log) -> None:
 
 
 def follow_pods(state_dir: StateDir, log: Log) -> None:
-    """Follow only the pods, until ``needs_follower`` is false, or the follower of the cluster runs."""
+    """Follow only the pods, until ``needs_follower`` is false, or the follower of the cluster runs.
+
+    After a signal, it raises ``SystemExit`` with a status for which systemd starts it again.
+    """
+    if is_running(FOLLOW):
+        return
     with suppress(OSError):
         os.setpriority(os.PRIO_PROCESS, 0, _POD_NICENESS)
     loop = Loop(state_dir, log)
-    holder = AddressHolder(loop)
-    source = PodSource(loop, lambda _configuration: None, holder.look_soon)
+    holder, saved = AddressHolder(loop), SavedObjects(state_dir, log)
+    source = PodSource(loop, saved.objects_of, holder.look_soon)
 
     def is_needed() -> bool:
         # A rollback can bring the entries back.
         return not is_running(FOLLOW) and (source.has_entries or is_unfinished(state_dir))
 
     with running(FOLLOW_PODS):
-        is_replaced = _run(loop, [FilterWatch(loop, lambda _configuration: None), source, holder], is_needed)
+        is_replaced = _run(loop, [FilterWatch(loop, saved.objects_of), source, holder], is_needed)
+    if loop.stopped.is_set():
+        raise SystemExit(pod_unit.SIGNAL_STATUS)
     # A run that has just added an entry may have seen this process, and so has started none.
-    if not loop.stopped.is_set() and (is_replaced or needs_follower(state_dir)) and os.path.exists(sys.argv[0]) and (
-            not is_running(FOLLOW)):
+    if (is_replaced or needs_follower(state_dir)) and os.path.exists(sys.argv[0]) and not is_running(FOLLOW):
         start_again()
 
 
@@ -93,7 +118,8 @@ def _run(loop: Loop, sources: Sequence[EventSource], is_needed: Callable[[], boo
     while not loop.stopped.is_set() and is_needed() and program == os.path.realpath(sys.argv[0]):
         _wait(loop, sources)
         for source in sources:
-            if not loop.stopped.is_set():
+            # The follower of the cluster may have started during the wait, and has newer objects.
+            if not loop.stopped.is_set() and is_needed():
                 source.step()
         notify("WATCHDOG=1")
     for source in sources:

@@ -13,6 +13,7 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 
+from ....module_utils.commands.pod_service_step import POD_SERVICE
 from ....module_utils.commands.prepare_node import BR_NETFILTER, MISSING, PrepareOptions, state_after_packages
 from ....module_utils.system.end_state import ABSENT, PRESENT, HostItem, ItemKind, end_state_in, presence
 from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
@@ -35,7 +36,8 @@ from .modules import NodeModules
 
 #: The steps that make such changes, and what messages call them.
 SYSTEM_STEPS = {ALONE: "prerequisites", BEFORE_RULES: "prerequisites", AFTER_RULES: "route_localnet",
-                PERSISTENCE: "persistence", FILE_REMOVAL: "prerequisites", STOP_HEALING: "persistence"}
+                POD_SERVICE: "nodenet-pods", PERSISTENCE: "persistence", FILE_REMOVAL: "prerequisites",
+                STOP_HEALING: "persistence"}
 _HOST_STATE = "host_state"
 
 

@@ -12,8 +12,10 @@ from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, read_blanks
+from ....module_utils.commands.pod_service_step import POD_SERVICE
 from ....module_utils.commands.rule_modules import mode_after
-from ....module_utils.netfilter.nftables.own_table import OWN_LISTS
+from ....module_utils.netfilter.nftables.own_table import OWN_LISTS, PREFIXES
+from ....module_utils.state_dir import DEFAULT_PATH
 from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.role_arguments import file_removal_arguments, persist_arguments, prepare_arguments
 from ...common.runtime.inner_action import module_defaults
@@ -113,6 +115,9 @@ def _write(variables: Variables, parts: Collection[str], modules: Mapping[str, O
         # Only the rules show whether the node needs route_localnet.
         if stage == BEFORE_RULES:
             steps[AFTER_RULES] = Options({**arguments, "stage": AFTER_RULES}, {})
+    if any(module in PREFIXES and options.values.get("state", "present") == "present"
+           and not options.values.get("saves") for module, options in modules.items()):
+        steps[POD_SERVICE] = Options({"state_dir": variables.read("node_state_dir") or DEFAULT_PATH}, _OF_PERSISTENCE)
     if PERSISTENCE_ROLE in parts and (is_present or not variables.is_on("node_persistence")):
         steps[PERSISTENCE] = Options(persist_arguments(variables), _OF_PERSISTENCE)
     return steps

@@ -112,8 +112,8 @@ def test_the_audit_reports_a_killed_service_and_a_run_starts_it_again(site, tmp_
     assert "follows the pods" not in fleet.playbook("verify").ok().flat
     os.kill(site.nodes[2].pod_followers()[0], signal.SIGKILL)
     assert "the service that follows the pods does not run" in fleet.playbook("verify").flat
-    fleet.run("site.yml").ok()
-    assert followers(site) == [1, 1]
+    assert "unit nodenet-pods.service" in fleet.run("site.yml", "--check").ok().flat and followers(site) == [1, 0]
+    assert fleet.run("site.yml").ok().changed() and followers(site) == [1, 1]
     fleet.playbook("remove", nodenet_accept=["*"]).ok()
     wait_until(lambda: followers(site) == [0, 0], "the service has ended", 30)
     assert site.holders() == [] and site.source_of("billing/invoice-a") == "192.0.2.12"

@@ -71,6 +71,14 @@ def test_the_service_follows_the_pods_while_a_guard_is_armed(site, agent):
             service.terminate()
 
 
+def test_a_missing_service_is_a_change_that_a_write_makes(site, agent):
+    agent.install()
+    options = {"module": floating_ip, "mappings": [MAPPING], **agent.options}
+    assert agent.node.module(check=True, **options)["changed"] and agent.node.pod_followers() == []
+    assert agent.node.module(**options)["changed"] and len(agent.node.pod_followers()) == 1
+    assert not agent.node.module(check=True, **options)["changed"]
+
+
 @pytest.mark.slow
 @pytest.mark.ci
 def test_a_stranger_gets_nothing_after_a_reboot(site, agent):
@@ -99,7 +107,7 @@ def test_a_task_starts_the_service_and_the_last_entry_ends_it(site, tmp_path):
     site.wait_until_reached(MAIL)
     os.kill(*node.pod_followers(), signal.SIGKILL)
     wait_until(lambda: not node.pod_followers(), "the service is gone", 30)
-    assert not play([MAPPING], exclusive=False).changed() and len(node.pod_followers()) == 1
+    assert play([MAPPING], exclusive=False).changed() and len(node.pod_followers()) == 1
     play([MAPPING], exclusive=False, state="absent")
     wait_until(lambda: not node.pod_followers(), "the service has ended", 30)
 
