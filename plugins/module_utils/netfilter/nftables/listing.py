@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ..errors import NetfilterError
 from .model import COUNTER, DORMANT, MAP, SET, NftChain, NftSet, NftTable
+from .spelling import with_last_network
 
 _TABLE_HEAD = re.compile(r".*\n((?:\t(?:flags|comment) .*\n|\n)*)")
 _BLOCK = re.compile(r"^\t((?:ct )?\w+) (\S+) \{\n(.*?)^\t\}\n", re.MULTILINE | re.DOTALL)
@@ -78,7 +79,7 @@ def _parse_set(kind: str, lines: list[str]) -> NftSet:
 
 def parse_elements(text: str) -> dict[str, str]:
     """Return the elements between the braces of a set or map, as :class:`NftSet` has them."""
-    return {key: rest.strip() for key, rest in _ELEMENT.findall(text)}
+    return {key: rest.strip() for key, rest in _ELEMENT.findall(with_last_network(text))}
 
 
 def element_text(key: str, rest: str) -> str:

@@ -23,6 +23,8 @@ _ONE_VALUE = re.compile(r"\{ ([\d-]+) \}")
 _ONE_PORT = re.compile(r":(\d+)-\1(?= |$)")
 #: A comment that has more than Felix's rule id, without that id.
 _REMARK = re.compile(r' comment "(?:cali:[\w-]{16}; |(?!cali:[\w-]{16};"))([^"]*)"')
+#: The ends of the ranges with the last address of a family.
+_LAST_ADDRESSES = ("-255.255.255.255", "-" + ":".join(8 * ["ffff"]))
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 #: The number of parsed addresses to keep. Each new pod has the rules with those of all other pods spelled again.
 _REMEMBERED = 2048
@@ -94,6 +96,19 @@ def address_set(texts: Iterable[str]) -> str:
     bits = 128 if ":" in texts[0] else 32
     spelled = ", ".join(_spell_range(first, last, bits) for first, last in _merged(texts))
     return f"{{ {spelled} }}" if len(texts) > 1 else spelled
+
+
+def with_last_network(elements: str) -> str:
+    """Return the elements of a set as newer versions list them.
+
+    nft 0.9 lists a network that ends at the last address as a range, such as ``240.0.0.0-255.255.255.255``.
+    """
+    for last in _LAST_ADDRESSES:
+        if last in elements:
+            # A comment is no element.
+            return re.sub(rf'"[^"]*"|([0-9a-f.:]+{re.escape(last)})',
+                          lambda match: address_set([match[1]]) if match[1] else match[0], elements)
+    return elements
 
 
 def _merged(texts: Iterable[str]) -> list[list[int]]:
