@@ -25,7 +25,7 @@ options:
     description:
       - The address families to manage.
       - By default, all families that the node supports. IPv6 is skipped if the kernel has it disabled, and, with a
-        warning, if C(ip6tables) is not installed.
+        warning, if C(ip6tables) is not installed. C(ingress_filter) has IPv6 whenever the kernel supports it.
     type: list
     elements: str
     choices: [ipv4, ipv6]

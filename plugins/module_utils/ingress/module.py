@@ -36,7 +36,7 @@ def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunC
     objects = cluster_objects(options, objects, warnings) or ()
     inside = ClusterAddresses.of(objects, options.pod_networks, options.inside).joined(
         [ClusterAddresses(nodes=addresses_of_cni(objects))])
-    families = options.families or context.node.families()
+    families = options.families_on(context.node)
     warnings += _ignored(entries, families)
     warnings += _left_open(entries, families, context.node)
     return OwnTableDataplane(

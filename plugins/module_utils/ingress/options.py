@@ -19,6 +19,8 @@ class IngressOptions(ModuleOptions):
     """A cluster file gives only Nodes and networks, so the list is the one input."""
 
     INPUTS = ("entries",)
+    #: A network manager can switch IPv6 on for one interface at any time, whatever ``conf.all.disable_ipv6`` says.
+    COVERS_DISABLED_FAMILIES = True
 
     entries: Sequence[Mapping[str, Any]] | None = option("list", elements="dict", options={
         "address": {"type": "str"}, "ports": {"type": "list", "elements": "raw", "required": True},

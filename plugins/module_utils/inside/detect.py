@@ -63,7 +63,7 @@ def shown_by_host(node: NodeState) -> ClusterAddresses:
 def with_inside(module: str, detection: Detection[_Options], context: RunContext, earlier: EarlierRuns,
                 entries: Sequence[SourceEntry]) -> Detection[_Options]:
     """Return a detection whose options have the field ``inside``. Raises ``ValueError`` and ``NetfilterError``."""
-    managed = detection.params.families or context.node.families()
+    managed = detection.params.families_on(context.node)
     entries = [entry._replace(families=families) for entry in entries
                if (families := [family for family in entry.families if family in managed])]
     if not entries:

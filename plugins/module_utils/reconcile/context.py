@@ -137,8 +137,7 @@ class RunContext:
 
     def families(self, absent: bool = False) -> list[str]:
         """Return the address families. Rules of a family that has been disabled can still be removed and gathered."""
-        return list(dict.fromkeys(
-            self.options.families or self.node.families(include_disabled=absent or self.options.state != "present")))
+        return list(dict.fromkeys(self.options.families_on(self.node, absent or self.options.state != "present")))
 
     def tools(self) -> list[IptablesTools]:
         """Return the iptables tools of each family. Only those of IPv6 may be missing."""

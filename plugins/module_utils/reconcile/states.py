@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.backend import AUTO
@@ -16,6 +16,9 @@ from ..netfilter.model import FAMILIES
 from ..option_table import OptionTable, option
 from ..state_dir import DEFAULT_PATH
 from ..trace.compare.effects import REFUSABLE
+
+if TYPE_CHECKING:
+    from ..node_state.state import NodeState
 
 STATES = ("present", "absent", "rendered", "gathered")
 #: The kept value of a configuration that has ``ModuleOptions.beside_felix``.
@@ -56,6 +59,12 @@ class RunOptions(OptionTable):
     cluster_versions: str | None = option("str")
     #: See ``blanks.py``.
     blanks: Sequence[Mapping[str, Any]] | None = option("list", elements="dict")
+    #: Whether a run without ``families`` has IPv6 also on a node on which that is switched off.
+    COVERS_DISABLED_FAMILIES: ClassVar[bool] = False
+
+    def families_on(self, node: NodeState, include_disabled: bool = False) -> Sequence[str]:
+        """Return the address families that a run with these options manages on a node."""
+        return self.families or node.families(include_disabled or self.COVERS_DISABLED_FAMILIES)
 
     def check_run(self) -> None:
         """Raise ``NetfilterError`` if no run is possible with these options."""
