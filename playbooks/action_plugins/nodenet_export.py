@@ -32,6 +32,7 @@ class ActionModule(Step):
         with no_garbage_collection():
             source = read_source(self.variables, target.path)
             text = export_text(source)
+            target.check_is_export(source)
             target.check_complete(source)
             result: dict[str, Any] = {"changed": target.differs_from(text)}
             if result["changed"] and self._task.diff:

@@ -29,11 +29,12 @@ def _resource(kind: str, group: str, *versions: str, plural: str = "") -> Resour
 
 _SERVICE = _whole("name", "namespace", "port")
 _INGRESS_BACKEND = {"service": _whole("name", "port"), "resource": _whole("kind")}
-_CONDITIONS = [_whole("name", "value")]
+#: The value of a matched header or query parameter is often a shared secret.
+_CONDITIONS = [_whole("name")]
 _ROUTE = {"spec": {
     "hostnames": True, "parentRefs": [_whole("kind", "namespace", "name", "sectionName", "port")],
     "rules": [{"matches": [{"path": True, "method": True, "headers": _CONDITIONS, "queryParams": _CONDITIONS}],
-               "filters": [{"type": True, "requestRedirect": _whole("hostname", "path")}],
+               "filters": [{"type": True, "requestRedirect": {"hostname": True, "path": _whole("type")}}],
                "backendRefs": [{**_SERVICE, **_whole("group", "kind", "weight")}]}]}}
 _WEBHOOKS = {"webhooks": [{"name": True, "failurePolicy": True, "clientConfig": {"service": _SERVICE}}]}
 _SCRAPED_PORTS = [_whole("port", "portNumber", "targetPort")]

@@ -13,6 +13,7 @@ from ...module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION, MARKER_
 from ...module_utils.cluster.kinds import FROM_EMPTY_LIST, markers, markers_of_empty_list
 from ...module_utils.cluster.lenient import mapping_in, mappings_among, value_at
 from ...module_utils.cluster.reduce import keep_fields, reduce_item, sort_key
+from ...module_utils.cluster.workloads import CALICO_POLICY, GLOBAL_POLICY
 from ..common.cluster.reduce import without_secrets
 from ..common.cluster.selection import title
 from ..common.cluster.workload_fields import WORKLOAD_RESOURCES
@@ -24,8 +25,9 @@ from .fields import EXPORT_FIELDS, OTHER_POLICY, VERSION_FIELDS, fields_key, lis
 
 #: Most objects of these kinds name no Service. The value is the place of that name in the spec.
 _SERVICE_PLACES = {"APIService": ("service",), "CustomResourceDefinition": ("conversion", "webhook")}
-#: Cilium's rules for HTTP can have the values of headers.
-_HTTP_RULES = frozenset(("rules",))
+#: The keys below which the spec of a policy has the values of HTTP headers. The other policies include Cilium's.
+_HEADER_KEYS = {OTHER_POLICY: frozenset(("rules", "headers", "queryParams")),
+                **dict.fromkeys((CALICO_POLICY, GLOBAL_POLICY), frozenset(("values",)))}
 _TOOL_KEYS = frozenset(f"f:{name}" for name in TOOL_ANNOTATIONS)
 
 
@@ -68,8 +70,8 @@ def _exported(item: dict[str, Any]) -> dict[str, Any] | None:
         item = _prepared_pod(item)
     kept: dict[str, Any] = keep_fields(item, EXPORT_FIELDS[kind])
     _check_forms(item, kept, EXPORT_FIELDS[kind], "")
-    if kind == OTHER_POLICY:
-        kept = without_names(kept, _HTTP_RULES)
+    if kind in _HEADER_KEYS:
+        kept = {**without_names(kept, _HEADER_KEYS[kind]), "metadata": kept.get("metadata", {})}
     kept = without_secrets(kept)
     metadata = mapping_in(kept, "metadata")
     if not metadata.get("annotations"):

@@ -44,6 +44,8 @@ class ExportSource(NamedTuple):
     has_no_pods: bool
     #: The kinds that the API server does not know. None for files, which cannot tell.
     unserved: set[str] | None = None
+    #: Empty for the API server.
+    paths: Sequence[str] = ()
 
 
 def read_source(variables: Variables, target: str) -> ExportSource:
@@ -74,7 +76,7 @@ def read_files(paths: Sequence[str]) -> ExportSource:
         raise ClusterFileError(f"{name}: {first_names(misspelled)}. Correct the file. Nothing was written")
     for warning in find_mistakes(items):
         show_warning(f"{name}: {warning}")
-    return ExportSource(name, items, kinds_in(items), lists_no_pods(items))
+    return ExportSource(name, items, kinds_in(items), lists_no_pods(items), paths=paths)
 
 
 def read_server(api: Mapping[str, Any]) -> ExportSource:

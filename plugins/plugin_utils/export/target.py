@@ -26,6 +26,7 @@ from ..common.files import file_errors, write_private
 from ..common.runtime.vault import decrypted_path, encrypted_like
 from .fields import VERSION_FIELDS
 from .objects import empty_kinds, exported_objects, kinds_in, lists_no_pods
+from .recognition import is_export
 from .source import ExportSource
 
 VARIABLE = "nodenet_export_file"
@@ -73,6 +74,12 @@ class ExportTarget:
         except ClusterFileError:
             return []
         return items
+
+    def check_is_export(self, source: ExportSource) -> None:
+        """Refuse a file with other content, unless it is a source, which the user reduces in place."""
+        if self._exists and self.path not in map(os.path.realpath, source.paths) and not is_export(self._plain):
+            raise ClusterFileError(f"{VARIABLE}: {self.path} is neither an export nor a cluster's objects as kubectl "
+                                   "prints them, so it was not changed. Name another file, or delete this one first")
 
     def check_complete(self, source: ExportSource) -> None:
         """Refuse a source that lacks a kind of the file, unless the cluster is known not to have it."""

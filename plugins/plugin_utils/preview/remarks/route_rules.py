@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-import json
 import re
+from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from itertools import filterfalse
 from typing import Any, NamedTuple
@@ -50,21 +50,32 @@ class Match(NamedTuple):
     is_exact: bool = False
     #: Text that is only compared: a regular expression, or the listener of a TCPRoute or UDPRoute.
     pattern: str = ""
-    #: Headers, query parameters and the method.
-    conditions: frozenset[str] = frozenset()
+    #: The names and values of headers, query parameters and the method. An export has no values of the first two.
+    conditions: frozenset[tuple[str, str | None]] = frozenset()
+    #: Tells matches without values apart: the route, and the position in it. Empty if all values are known.
+    origin: str = ""
+
+    @property
+    def without_values(self) -> Match:
+        """The match with only the names of its conditions."""
+        return self._replace(conditions=frozenset((name, None) for name, _value in self.conditions), origin="")
 
     def covers(self, other: Match) -> bool:
         """Return whether all requests of another match are certain to fit this one."""
         if not self.conditions <= other.conditions or self.pattern not in ("", other.pattern):
+            return False
+        if self.origin not in ("", other.origin):
             return False
         if self.is_exact:
             return other.is_exact and self.path == other.path
         return f"{other.path}/".startswith(f"{self.path}/")
 
     def may_cover(self, other: Match) -> bool:
-        """Return the same, but True if it depends on the meaning of a pattern."""
+        """Return the same, but True if it depends on the meaning of a pattern, or on values that an export lacks."""
         if self.pattern or other.pattern:
             return self.path.startswith(other.path) or other.path.startswith(self.path)
+        if self.origin or other.origin:
+            return self.without_values.covers(other.without_values)
         return self.covers(other)
 
 
@@ -153,12 +164,37 @@ def _path_match(path_type: Any, value: Any) -> Match:
 def _of_route(edit: ObjectEdit, spec: ApiObject, gateways: Gateways) -> Iterator[RouteRule]:
     hosts = [str(host) for host in spec["hostnames"]] if isinstance(spec.get("hostnames"), list) else []
     places = dict.fromkeys(place for host in hosts or [""] for place in _places(edit.key, spec, host, gateways))
-    for rule in filterfalse(_redirects_to_itself, mappings_among(spec.get("rules")) or [{}]):
+    for rule, match in _completed_matches(edit, spec):
         backends = _route_backends(edit.key, rule)
         for host, listener, detachment, parent in places:
-            for match in mappings_among(rule.get("matches")) or [{}]:
-                entry = RouteRule(edit, host, _route_match(match), backends, detachment=detachment, parent=parent)
-                yield entry._replace(host="", match=Match(pattern=listener)) if entry.protocol else entry
+            entry = RouteRule(edit, host, match, backends, detachment=detachment, parent=parent)
+            yield entry._replace(host="", match=Match(pattern=listener)) if entry.protocol else entry
+
+
+def _matches(spec: ApiObject) -> Iterator[tuple[ApiObject, Match]]:
+    """Yield each match of a route, with its rule."""
+    for rule in filterfalse(_redirects_to_itself, mappings_among(spec.get("rules")) or [{}]):
+        for match in mappings_among(rule.get("matches")) or [{}]:
+            yield rule, _route_match(match)
+
+
+def _completed_matches(edit: ObjectEdit, spec: ApiObject) -> Iterator[tuple[ApiObject, Match]]:
+    """Yield the same. A match of an export gets the values of the manifest's match that is otherwise equal."""
+    of_manifest = defaultdict(list)
+    for _rule, match in _matches(spec_of(edit.new)):
+        if _has_values(match):
+            of_manifest[match.without_values].append(match)
+    for position, (rule, match) in enumerate(_matches(spec)):
+        if _has_values(match):
+            yield rule, match
+        elif equal := of_manifest[match.without_values]:
+            yield rule, equal.pop(0)
+        else:
+            yield rule, match._replace(origin=f"{edit.key.title} {position}")
+
+
+def _has_values(match: Match) -> bool:
+    return all(value is not None for _name, value in match.conditions)
 
 
 def _redirects_to_itself(rule: ApiObject) -> bool:
@@ -180,14 +216,14 @@ def _route_backends(route: ObjectKey, rule: ApiObject) -> tuple[Backend, ...] | 
 
 def _route_match(match: ApiObject) -> Match:
     path, method = mapping_in(match, "path"), match.get("method")
-    conditions = {json.dumps([field, str(entry.get("name")).lower(), str(entry.get("value"))])
+    conditions = {(f"{field} {str(entry.get('name')).lower()}", str(entry["value"]) if "value" in entry else None)
                   for field in ("headers", "queryParams") for entry in mappings_among(match.get(field))}
     if isinstance(method, dict):
         # gRPC calls the path /<service>/<method>.
         path = {"type": method.get("type", "Exact") if method.get("method") and method.get("service") else None,
                 "value": f"/{method.get('service') or '.*'}/{method.get('method') or ''}"}
     elif method:
-        conditions.add(str(method))
+        conditions.add((f"method {method}", ""))
     return _path_match(path.get("type"), path.get("value"))._replace(conditions=frozenset(conditions))
 
 

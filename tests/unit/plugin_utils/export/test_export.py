@@ -8,6 +8,7 @@ from __future__ import annotations
 import copy
 import json
 import random
+from contextlib import nullcontext
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
@@ -19,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.export_time import time_in_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import ClusterWorkloads
+from ansible_collections.metal.nodenet.plugins.plugin_utils.export.recognition import is_export
 from ansible_collections.metal.nodenet.plugins.plugin_utils.export.source import read_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.export.target import ExportTarget, export_text
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.remarks.calico_changes import starts_bird
@@ -281,3 +283,71 @@ def test_the_export_of_a_newer_release_is_neither_read_nor_replaced(tmp_path):
         ExportTarget(str(path))
     with pytest.raises(ClusterFileError, match="a newer release"):
         load_cluster([str(path)])
+
+
+def route(*matches, kind="HTTPRoute", **rule):
+    rules = [{"matches": [match], "backendRefs": [{"name": "shop", "port": 80}], **rule} for match in matches]
+    return manifest(kind, "shop", "gateway.networking.k8s.io/v1",
+                    spec={"parentRefs": [{"name": "public"}], "rules": rules})
+
+
+def header(value):
+    return {"headers": [{"name": "X-Key", "value": value}]}
+
+
+def test_no_value_of_a_header_or_query_parameter_is_exported(tmp_path):
+    pair = [{"name": "X-Key", "value": SECRET}]
+    filters = [{"type": "RequestHeaderModifier", "requestHeaderModifier": {"set": pair, "add": pair}},
+               {"type": "RequestRedirect", "requestRedirect": {"path": {"replaceFullPath": f"/?key={SECRET}"}}}]
+    calico = {"ingress": [{"http": {"headers": [{"header": "X-Key", "values": [SECRET]}]}}]}
+    text = text_of(tmp_path, [
+        *(route({"headers": pair, "queryParams": pair}, kind=kind, filters=filters,
+                backendRefs=[{"name": "shop", "filters": filters}]) for kind in ("HTTPRoute", "GRPCRoute")),
+        *(manifest(kind, "key", "projectcalico.org/v3", spec=calico)
+          for kind in ("NetworkPolicy", "GlobalNetworkPolicy")),
+        manifest("CiliumNetworkPolicy", "key", "cilium.io/v2", specs=[
+            {"ingress": [{"toPorts": [{"rules": {"http": [{"headerMatches": pair}]}}]}]}])])
+    assert SECRET not in text and text.count("X-Key") == 6
+
+
+@pytest.mark.parametrize(("head", "levels"), [
+    (route(header("a"), header("b")), []),
+    (route({"path": {"value": "/new"}}, header("b"), header("a")), []),
+    (route(header("a")), ["UNKNOWN"]),
+    (route({"path": {"value": "/new"}}), ["LOSS"])])
+def test_a_preview_compares_a_route_without_its_values(tmp_path, head, levels):
+    reduced = exported(tmp_path, [*BASE, shop(clusterIP="10.96.0.5"), route(header("a"), header("b")),
+                                  endpoint_slice("10.244.1.10", name="shop", service_name="shop")])
+    remarks = proposed(tmp_path, reduced, head).remarks
+    assert [remark.level.name for remark in remarks if "requests for" in str(remark)] == levels
+
+
+_OF_KUBECTL = json.dumps({"apiVersion": "v1", "items": [service()], "kind": "List"}, indent=4)
+_FROM_SERVER = json.dumps(versioned_slice(1, "10.244.1.5"))
+
+
+@pytest.mark.parametrize(("content", "is_replaced"), [
+    (lambda own: own, True), (lambda own: own[:100], True), (lambda own: "\n", True),
+    (lambda own: f"<<<<<<< HEAD\n{own}=======\n{own}>>>>>>> other\n".replace("\n", "\r\n"), True),
+    (lambda own: _OF_KUBECTL, True), (lambda own: _OF_KUBECTL[:100], True), (lambda own: _FROM_SERVER, True),
+    (lambda own: "apiVersion: v1\nitems: []\nkind: List\n", True),
+    (lambda own: "nodes: {hosts: {node1: }}", False), (lambda own: "[nodes]\nnode1\n", False),
+    (lambda own: "[]", False), (lambda own: "# Only a note\n", False), (lambda own: "\0\1", False),
+    (lambda own: "{apiVersion: v1, kind: Config, clusters: []}", False), (lambda own: json.dumps(service()), False),
+    (lambda own: _OF_KUBECTL.replace('"Service"', '"Secret"'), False)])
+def test_only_an_export_is_replaced(tmp_path, content, is_replaced):
+    path = tmp_path / "target"
+    path.write_text(content(text_of(tmp_path, [service()])))
+    with nullcontext() if is_replaced else pytest.raises(ClusterFileError, match="neither an export"):
+        ExportTarget(str(path)).check_is_export(read_files([str(tmp_path / "raw.json")]))
+
+
+def test_objects_written_by_hand_can_be_reduced_in_place(tmp_path):
+    path = tmp_path / "objects.yml"
+    path.write_text(json.dumps(service()))
+    ExportTarget(str(path)).check_is_export(read_files([str(path)]))
+
+
+def test_the_export_of_each_release_is_replaced():
+    paths = [*TOP.glob("tests/upgrade/releases/*/**/cluster*.json*")]
+    assert paths and [path for path in paths if not is_export(str(path))] == []
