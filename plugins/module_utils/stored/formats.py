@@ -136,7 +136,8 @@ RUNTIME_RECORD = Format("runtime record", [dict])
 #: Version 7 adds the items of ``cluster/corrections.py``.
 CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict, dict], key="nodenet_format")
 #: The file of the playbook ``export``. It is a List of Kubernetes, which an agent can read without knowing this format.
-CLUSTER_EXPORT = Format("export", key="nodenet_export")
+#: Version 2 lacks the values that routes match. Previews use those of version 1, so they stay.
+CLUSTER_EXPORT = Format("export", [dict], key="nodenet_export")
 
 # Only on the controller.
 #: A plan of any version can be read, but a run is pinned only to one of its own release.

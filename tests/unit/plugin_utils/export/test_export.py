@@ -278,7 +278,7 @@ def test_a_file_without_a_kind_replaces_no_export(tmp_path):
 
 def test_the_export_of_a_newer_release_is_neither_read_nor_replaced(tmp_path):
     path = tmp_path / "cluster.json"
-    path.write_text(text_of(tmp_path, [service()]).replace('"nodenet_export": 1', '"nodenet_export": 99'))
+    path.write_text(text_of(tmp_path, [service()]).replace('"nodenet_export": 2', '"nodenet_export": 99'))
     with pytest.raises(NewerFormatError):
         ExportTarget(str(path))
     with pytest.raises(ClusterFileError, match="a newer release"):
@@ -351,3 +351,11 @@ def test_objects_written_by_hand_can_be_reduced_in_place(tmp_path):
 def test_the_export_of_each_release_is_replaced():
     paths = [*TOP.glob("tests/upgrade/releases/*/**/cluster*.json*")]
     assert paths and [path for path in paths if not is_export(str(path))] == []
+
+
+def test_an_export_of_version_1_is_read_whole_and_loses_its_values_when_it_is_replaced(tmp_path):
+    path, items = tmp_path / "cluster.json", [route(header(SECRET)), service()]
+    path.write_text(json.dumps({"heartbeats": "", "items": items, "kind": "List", "nodenet_export": 1}))
+    assert load_cluster([str(path)]) == items
+    target, text = ExportTarget(str(path)), text_of(tmp_path, items)
+    assert is_export(str(path)) and target.differs_from(text) and SECRET not in str(target.diff(text))
