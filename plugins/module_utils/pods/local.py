@@ -1,7 +1,14 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Reads the pods of this node. Only a network namespace with a link to the node proves that a pod exists."""
+"""Reads the pods of this node. Only a network namespace that the container runtime has made counts as a pod.
+
+A user without privileges can make namespaces and cgroups, too. So each proof is one that only root can give:
+
+- A link of the namespace has its peer or its parent on the node.
+- If it belongs to the user namespace of a user, as with ``hostUsers: false``, it is mounted or in the cache of the CNI.
+- Its name comes from that cache, or from a cgroup of root with a UID that the cache has for no other namespace.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +20,7 @@ from typing import NamedTuple
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.interfaces import global_addresses, namespace_cookie
-from ..netfilter.kernel.namespaces import in_pods, pids_by_namespace, pod_uid
+from ..netfilter.kernel.namespaces import in_pods, is_of_user, named_namespaces, pids_by_namespace, pod_uid
 from ..netfilter.kernel.routes import PAIRS
 from ..netfilter.kernel.rtnetlink import peer_index
 from ..node_state.part import Part
@@ -41,6 +48,7 @@ class _Sandbox(NamedTuple):
     on_link: Sequence[str] | None
     #: The index of the other end of ``POD_LINK``; 0 if that is no pair, such as a macvlan.
     peer: int
+    is_of_user: bool
     uid: str = ""
     name: PodName = PodName("", "", 0)
 
@@ -103,7 +111,7 @@ class PodReader:
         known = {sandbox.inode: sandbox for sandbox in self._complete
                  if sandbox.peer in links and cached.get(sandbox.inode) == sandbox.cached_name}
         paths = [name.path for inode, name in cached.items() if inode not in known] if is_quick else None
-        new = _with_names(in_pods(bool, _read_sandbox, known, paths), cached)
+        new = _with_names(_of_runtime(in_pods(bool, _read_sandbox, known, paths), cached), cached)
         self._complete = [*known.values(), *filter(_needs_no_more_reads, new)]
         if is_quick:
             new += self._still_uncached(links, cached)
@@ -116,6 +124,13 @@ class PodReader:
                 if sandbox.inode not in cached and (sandbox.peer in links or not sandbox.peer)]
 
 
+def _of_runtime(sandboxes: Sequence[_Sandbox], cached: Collection[int]) -> list[_Sandbox]:
+    unproven = {sandbox.inode for sandbox in sandboxes if sandbox.is_of_user and sandbox.inode not in cached}
+    if unproven:
+        unproven -= named_namespaces()
+    return [sandbox for sandbox in sandboxes if sandbox.inode not in unproven]
+
+
 def _with_names(sandboxes: Sequence[_Sandbox], cached: Mapping[int, PodName]) -> list[_Sandbox]:
     has_all_uids = all(sandbox.inode in cached and cached[sandbox.inode].uid for sandbox in sandboxes)
     pids = {} if has_all_uids else pids_by_namespace()
@@ -123,6 +138,8 @@ def _with_names(sandboxes: Sequence[_Sandbox], cached: Mapping[int, PodName]) ->
     foreign = ("", pod_uid("self"))
     uids = {inode: next((uid for uid in map(pod_uid, pids.get(inode, ())) if uid not in foreign), "")
             for inode in (sandbox.inode for sandbox in sandboxes)}
+    taken = {name.uid for name in cached.values()}
+    uids.update({inode: "" for inode, uid in uids.items() if uid in taken and inode not in cached})
     logged = names_in_logs({uid for inode, uid in uids.items() if uid and inode not in cached})
     return [sandbox._replace(uid=uids[sandbox.inode],
                              name=cached.get(sandbox.inode) or logged.get(uids[sandbox.inode], sandbox.name))
@@ -131,7 +148,7 @@ def _with_names(sandboxes: Sequence[_Sandbox], cached: Mapping[int, PodName]) ->
 
 def _read_sandbox(namespace: int, addresses: list[str]) -> _Sandbox:
     return _Sandbox(os.fstat(namespace).st_ino, namespace_cookie(), addresses, global_addresses(POD_LINK),
-                    peer_index(POD_LINK))
+                    peer_index(POD_LINK), is_of_user(namespace))
 
 
 def _needs_no_more_reads(sandbox: _Sandbox) -> bool:

@@ -29,7 +29,7 @@ def run_program(cluster, host, uid="", **files):
     """Start a process in a namespace, in the cgroup of a Pod. ``files``: ``resolv`` and ``hosts`` of its /etc."""
     steps, folder = [], cluster.folder / uuid.uuid4().hex
     if uid:
-        cgroup = _own_cgroup() / f"pod{uid}"
+        cgroup = own_cgroup() / f"pod{uid}"
         cgroup.mkdir()
         cluster.stack.callback(cgroup.rmdir)
     if files:
@@ -45,7 +45,8 @@ def run_program(cluster, host, uid="", **files):
     return folder
 
 
-def _own_cgroup():
+def own_cgroup():
+    """Return the directory of this process in cgroup v2."""
     root = next(line.split()[1] for line in Path("/proc/mounts").read_text().splitlines() if " cgroup2 " in line)
     return Path(root + Path("/proc/self/cgroup").read_text().rpartition("0::")[2].strip())
 

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import ctypes
 import errno
+import fcntl
 import glob
 import os
 import re
-import socket
 import struct
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -18,14 +18,17 @@ from contextlib import suppress
 from typing import TypeVar
 
 from .interfaces import local_addresses
-from .netlink import NETLINK_ROUTE, attributes
+from .netlink import NETLINK_ROUTE, Netlink, attribute, attributes
 from .programs import node_path
 
 _NAMED_NAMESPACES = ("/run/netns/*", "/run/docker/netns/*")
 _CLONE_NEWNET = 0x40000000
-_RTM_NEWNSID, _RTM_GETNSID, _NLM_F_REQUEST, _NETNSA_NSID, _NETNSA_FD = 88, 90, 1, 1, 3
-#: The header of netlink with an empty ``rtgenmsg``, and an attribute with a number.
-_HEADER, _NUMBER = struct.Struct("=IHH12x"), struct.Struct("=HHi")
+# Constants of linux/rtnetlink.h, if_link.h, net_namespace.h and nsfs.h.
+_RTM_GETLINK, _LINK_HEADER_BYTES, _IFLA_LINK_NETNSID = 18, 16, 37
+_RTM_GETNSID, _ID_HEADER_BYTES, _NETNSA_NSID, _NETNSA_FD = 90, 4, 1, 3
+_NS_GET_USERNS, _NS_GET_OWNER_UID = 0xB701, 0xB704
+_NUMBER = struct.Struct("=i")
+_CGROUPS = "/sys/fs/cgroup"
 #: The name of a pod's cgroup. systemd replaces the hyphens, and the UID of a static pod has none.
 _POD_CGROUP = r"pod([0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})"
 _Result = TypeVar("_Result")
@@ -96,11 +99,56 @@ def pids_by_namespace() -> dict[int, list[str]]:
 
 def pod_uid(pid: str) -> str:
     """Return the UID of the Pod to which a process belongs; empty if its cgroup does not tell."""
-    uids: list[str] = []
-    with suppress(OSError), open(f"/proc/{pid}/cgroup", encoding="utf-8", errors="replace") as file:
-        uids = re.findall(_POD_CGROUP, file.read())
-    # If the node itself is a pod, the last name is that of the inner one.
-    return uids[-1].replace("_", "-") if uids else ""
+    uids = _uids_in_cgroups(pid)
+    # The node itself can be a pod. Below the cgroup of a pod, its programs may choose the names.
+    outer = _uids_in_cgroups("self") if uids[1:] else []
+    return next((uid for uid in uids if uid not in outer), uids[-1]) if uids else ""
+
+
+def _uids_in_cgroups(pid: str) -> list[str]:
+    """Return the UIDs in the path of a process's cgroup, the outer one first. Only the cgroups of root count."""
+    with suppress(OSError), open(f"/proc/{pid}/cgroup", encoding="utf-8", errors="surrogateescape") as file:
+        for line in file.read().split("\n"):
+            if re.search(_POD_CGROUP, line):
+                _number, controllers, path = line.split(":", 2)
+                uids = re.findall(_POD_CGROUP, _part_of_root(controllers.removeprefix("name="), path))
+                return [uid.replace("_", "-") for uid in uids]
+    return []
+
+
+def _part_of_root(controllers: str, path: str) -> str:
+    """Return the path of a cgroup down to the first one that a user owns. systemd gives one to each user."""
+    mount = node_path(_CGROUPS)
+    if os.path.isdir(hierarchy := f"{mount}/{controllers or 'unified'}"):
+        mount = hierarchy
+    names = path.split("/")
+    # A process with its own namespace of cgroups cannot look up all paths.
+    with suppress(OSError):
+        for depth in range(2, len(names) + 1):
+            if os.stat(mount + "/".join(names[:depth])).st_uid:
+                return "/".join(names[:depth - 1])
+    return path
+
+
+def is_of_user(namespace: int) -> bool:
+    """Return whether a namespace belongs to a user namespace that somebody other than root has created."""
+    try:
+        with open(fcntl.ioctl(namespace, _NS_GET_USERNS), "rb", buffering=0) as users:
+            if os.path.samestat(os.fstat(users.fileno()), os.stat("/proc/self/ns/user")):
+                return False
+            return any(fcntl.ioctl(users, _NS_GET_OWNER_UID, bytes(_NUMBER.size)))
+    except OSError:
+        # It belongs to a user namespace above this one, or the kernel has none.
+        return False
+
+
+def named_namespaces() -> set[int]:
+    """Return the inodes of the network namespaces that root has mounted, as each container runtime does."""
+    inodes = set()
+    for path in _named_paths():
+        with suppress(OSError):
+            inodes.add(os.stat(path).st_ino)
+    return inodes
 
 
 def _enter(namespace: int) -> None:
@@ -112,8 +160,11 @@ def _enter(namespace: int) -> None:
 
 def _all_paths() -> list[str]:
     """Return at least one path for each network namespace of the machine."""
-    named = [path for pattern in _NAMED_NAMESPACES for path in glob.glob(node_path(pattern))]
-    return [*named, *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdigit())]
+    return [*_named_paths(), *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdigit())]
+
+
+def _named_paths() -> list[str]:
+    return [path for pattern in _NAMED_NAMESPACES for path in glob.glob(node_path(pattern))]
 
 
 def _namespaces(left_out: Iterable[int], paths: Iterable[str]) -> Iterator[int]:
@@ -130,13 +181,18 @@ def _namespaces(left_out: Iterable[int], paths: Iterable[str]) -> Iterator[int]:
 
 
 def _has_link_to(other: int) -> bool:
-    """Return whether a link of this namespace leads to another one. Nested clusters can use the same addresses."""
-    # While the kernel lists links, it gives an id to each namespace that one of them leads to.
-    socket.if_nameindex()
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_ROUTE) as kernel:
-        kernel.send(_HEADER.pack(_HEADER.size + _NUMBER.size, _RTM_GETNSID, _NLM_F_REQUEST)
-                    + _NUMBER.pack(_NUMBER.size, _NETNSA_FD, other))
-        reply = kernel.recv(4096)
-    if _HEADER.unpack_from(reply)[1] != _RTM_NEWNSID:
-        return False
-    return bool(struct.unpack("=i", dict(attributes(reply, _HEADER.size))[_NETNSA_NSID])[0] >= 0)
+    """Return whether a link of this namespace has its peer or its parent in another one.
+
+    Nested clusters can use the same addresses. An id for the other namespace proves nothing, because each user can set
+    one in a namespace of their own.
+    """
+    with Netlink(NETLINK_ROUTE) as kernel:
+        # While the kernel lists links, it gives an id to each namespace that one of them leads to.
+        links = kernel.dump(_RTM_GETLINK, bytes(_LINK_HEADER_BYTES))
+        try:
+            [reply] = kernel.request(_RTM_GETNSID, bytes(_ID_HEADER_BYTES) + attribute(_NETNSA_FD, _NUMBER.pack(other)))
+        except OSError:
+            return False
+    other_id = dict(attributes(reply, _ID_HEADER_BYTES))[_NETNSA_NSID]
+    return _NUMBER.unpack(other_id)[0] >= 0 and any(
+        (_IFLA_LINK_NETNSID, other_id) in attributes(link, _LINK_HEADER_BYTES) for link in links)
