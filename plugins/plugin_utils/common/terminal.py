@@ -18,6 +18,7 @@ from ansible.utils.display import Display
 
 from ...module_utils.messages import printable
 from .runtime.task_result import masked
+from .scenario_log import add_to_scenario_log
 
 _Arguments = ParamSpec("_Arguments")
 
@@ -25,6 +26,7 @@ _Arguments = ParamSpec("_Arguments")
 def show_warning(text: str) -> None:
     """Print a warning on one line."""
     Display().warning(_escaped(text))
+    add_to_scenario_log(f"[WARNING]: {_escaped(text)}")
 
 
 def escaping(run: Callable[_Arguments, dict[str, Any]]) -> Callable[_Arguments, dict[str, Any]]:

@@ -6,23 +6,29 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import subprocess
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
+from tempfile import TemporaryFile
 from typing import Any
+
+from ansible.module_utils.parsing.convert_bool import boolean
 
 from ...module_utils.messages import first_names
 from ..change.report.containers import VARIABLE, ContainerReview
 from ..change.role.scenario_tasks import TASKS_FILE
 from ..common.cluster.sources import load_cluster
+from ..common.scenario_log import LOG_DESCRIPTOR
 from ..common.variables.entry_lists import EXPECT
 from .ansible_cfg import vault_variables
-from .failure import FAILURE_FILE, FailedTask, StepFailed, playbook_failure
+from .failure import FAILURE_FILE, FULL_OUTPUT, FailedTask, PlaybookOutput, StepFailed, playbook_failure
 from .isolation import CONTAINER_FILES, converge_command, environment, isolated_playbook, repository_environment
 from .made_up import PodPlaces, made_up_cluster
 from .playbook.play_record import FILES_FILE, PlayRecord
+from .playbook.shown_tasks import can_decrypt
 from .settings import ScenarioError, Settings, find_settings, read_settings
 from .variables import InventoryHost
 
@@ -102,33 +108,66 @@ class Checkout:
             raise ScenarioError(f"{problem or ' '.join(argv) + ' failed'}:\n{done.stdout}{done.stderr}")
         return done.stdout
 
+    def run_shown(self, argv: Sequence[str], variables: Mapping[str, str], problem: str) -> None:
+        """Run a command that gets no variables of the user, and print its output. Raises ``StepFailed``."""
+        with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, cwd=self.project, env={**environment(self.project), **variables}) as process:
+            lines = _shown_lines(process.stdout or (), self.show)
+        if process.returncode != 0:
+            raise StepFailed(playbook_failure(problem, None, PlaybookOutput((), lines, can_decrypt=False)), lines)
+
     def run_playbook(self, argv: Sequence[str], variables: Mapping[str, str] | None = None, problem: str = "",
                      show: Callable[[str], None] | None = None) -> str:
-        """Run a playbook, print its output as it comes, and return that. Raises ``StepFailed``.
+        """Run a playbook, print its log as it comes, and return that. Raises ``StepFailed``.
 
         ``problem`` begins the message of a failure. ``show`` gets the lines instead of the terminal.
         """
-        lines, failure_file = [], self.work / "failed_task.json"
         self.work.mkdir(parents=True, exist_ok=True)
-        failure_file.unlink(missing_ok=True)
-        recorded = {FILES_FILE: self.work / "files.json", TASKS_FILE: self.work / "tasks.jsonl"}
-        for path in recorded.values():
+        files = {FILES_FILE: self.work / "files.json", TASKS_FILE: self.work / "tasks.jsonl",
+                 FAILURE_FILE: self.work / "failed_task.json"}
+        for path in files.values():
             path.unlink(missing_ok=True)
             path.touch(mode=0o600)
-        variables = {**environment(self.project), **(variables or {}), FAILURE_FILE: str(failure_file),
-                     **{name: str(path) for name, path in recorded.items()},
+        variables = {**environment(self.project), **(variables or {}),
+                     **{name: str(path) for name, path in files.items()},
                      "ANSIBLE_CALLBACK_PLUGINS": str(CONTAINER_FILES / "callbacks")}
-        with subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, cwd=self.project, env=variables) as process:
-            for line in process.stdout or ():
-                lines.append(_COLOURS.sub("", line.rstrip()))
-                (show or self.show)(f"  | {line.rstrip()}")
-        self.record = PlayRecord.take(*recorded.values())
-        if process.returncode != 0:
-            task = read_json(failure_file)
-            raise StepFailed(playbook_failure(problem or f"the playbook {Path(argv[-1]).name} has failed",
-                                              task and FailedTask(*task), lines), lines)
-        return "\n".join(lines)
+        status, output = self._run_ansible(argv, variables, show or self.show)
+        self.record = PlayRecord.take(files[FILES_FILE], files[TASKS_FILE])
+        task = json.loads(files[FAILURE_FILE].read_bytes() or "null")
+        files[FAILURE_FILE].unlink()
+        if boolean(os.environ.get(FULL_OUTPUT, ""), strict=False):
+            self.show("\n".join(["Ansible's own output:", *(f"  > {line}" for line in output.full)]))
+        if status != 0:
+            failure = playbook_failure(problem or f"the playbook {Path(argv[-1]).name} has failed",
+                                       task and FailedTask(*task), output)
+            raise StepFailed(failure, [*output.log, *_shown_lines(failure.details, show or self.show)])
+        return "\n".join(output.log)
+
+    def _run_ansible(self, argv: Sequence[str], variables: Mapping[str, str],
+                     show: Callable[[str], None]) -> tuple[int, PlaybookOutput]:
+        """Return the exit code and the output. Ansible's own goes to a file without a name."""
+        reading, writing = os.pipe()
+        with TemporaryFile("w+", errors="replace") as full, open(reading, encoding="utf-8", errors="replace") as log:
+            try:
+                process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=full, stderr=full, cwd=self.project,
+                                           env={**variables, LOG_DESCRIPTOR: str(writing)}, pass_fds=[writing])
+            finally:
+                os.close(writing)
+            with process:
+                lines = _shown_lines(log, show)
+            full.seek(0)
+            return process.returncode, PlaybookOutput(lines, _COLOURS.sub("", full.read()).splitlines(),
+                                                      can_decrypt(variables))
+
+
+def _shown_lines(stream: Iterable[str], show: Callable[[str], None]) -> list[str]:
+    """Print lines as they come, and each warning only once. Return them without colours."""
+    lines: list[str] = []
+    for line in map(str.rstrip, stream):
+        if not (line.startswith("[WARNING]") and line in lines):
+            lines.append(_COLOURS.sub("", line))
+            show(f"  | {line}")
+    return lines
 
 
 def read_json(path: Path) -> Any:

@@ -122,10 +122,10 @@ class Containers:
                    "containers": {node[:64]: [name, node != GATEWAY] for node, name in names.items()},
                    "volumes": [f"{self._shared}:{_SHARED}"]}
         cache = head.project / _IMAGE_CACHE
-        head.run_playbook(["timeout", "--verbose", str(TIME_LIMIT), sys.executable,
-                           str(CONTAINER_FILES / "files/start.py"), json.dumps(request)],
-                          {"NODENET_IMAGE_CACHE": str(cache)} if cache.is_dir() else {},
-                          "the containers cannot be started")
+        head.run_shown(["timeout", "--verbose", str(TIME_LIMIT), sys.executable,
+                        str(CONTAINER_FILES / "files/start.py"), json.dumps(request)],
+                       {"NODENET_IMAGE_CACHE": str(cache)} if cache.is_dir() else {},
+                       "the containers cannot be started")
         server = (CONTAINER_FILES / "files/commands.py").read_text(encoding="utf-8")
         on_each(names.values(), lambda name: head.run(
             ["podman", "exec", "--interactive", f"--env=PYTHONPATH={_SHARED}", name, "python3", "-", _SERVER],

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.priva
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.failure import FAILURE_FILE, FailedTask
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.play_record import FILES_FILE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.shown_tasks import ShownTask
 
 DOCUMENTATION = r"""
 name: nodenet_play_record
@@ -38,7 +39,7 @@ class CallbackModule(CallbackBase):
         super().__init__(*arguments, **options)
         self._failures: list[FailedTask] = []
         self._play = ""
-        # The step prints each line as it comes.
+        # Errors and results then keep their order in one file.
         sys.stdout.reconfigure(line_buffering=True)
         self._files: dict[str, set[str]] = defaultdict(set)
 
@@ -57,7 +58,7 @@ class CallbackModule(CallbackBase):
         self.v2_runner_on_ok(result)
         if not ignore_errors:
             host, task, content = TaskResult.of(result)
-            self._failures.append(FailedTask.of(host, task.get_name(), task.action, content))
+            self._failures.append(FailedTask.of(host, ShownTask.of(task), task.action, content))
 
     v2_runner_on_unreachable = v2_runner_on_failed
 

@@ -20,6 +20,7 @@ from ..run_store import HostNotes
 from ..runtime.awx import is_under_runner
 from ..runtime.private_names import display_lock
 from ..runtime.task_result import masked
+from ..scenario_log import add_to_scenario_log
 
 #: The report that ``playbooks/callback_plugins/nodenet_report.py`` will print. Ansible may mask the keys of a result.
 _WAITING_REPORT = HostNotes("waiting-report")
@@ -44,6 +45,7 @@ def show(text: str, on_stderr: bool = False) -> None:
 
     ansible-runner makes one event of each call of ``display``, so there the text is printed in pieces.
     """
+    add_to_scenario_log(text)
     for piece in _events(masked(text)) if is_under_runner() else [text]:
         Display().display(piece, stderr=on_stderr or _shows_on_stderr())
 

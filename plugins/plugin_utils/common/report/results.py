@@ -94,7 +94,7 @@ def recordable(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return a result without the task's arguments and Ansible's internal values."""
     content = {key: value for key, value in result.items() if key != "invocation" and not key.startswith("_ansible_")}
     if "warnings" in content:
-        content["warnings"] = [_warning_text(warning) for warning in content["warnings"]]
+        content["warnings"] = [warning_text(warning) for warning in content["warnings"]]
     return content
 
 
@@ -127,6 +127,6 @@ def error_of(result: Mapping[str, Any]) -> str:
     return " ".join([message, *useful])
 
 
-def _warning_text(warning: Any) -> str:
+def warning_text(warning: Any) -> str:
     """Return the text of a warning, which is an object since ansible-core 2.19."""
     return str(getattr(getattr(warning, "event", None), "msg", warning))

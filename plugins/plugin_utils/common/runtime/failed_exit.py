@@ -13,6 +13,8 @@ from typing import NoReturn
 import ansible.constants as C
 from ansible.utils.display import Display
 
+from ..scenario_log import add_to_scenario_log
+
 #: Ansible's exit code if a task has failed.
 _FAILED = 2
 
@@ -21,6 +23,7 @@ def exit_with_error(message: str) -> NoReturn:
     """Print an error, and end the process. Python ignores ``SystemExit`` in the functions that run at its exit."""
     try:
         Display().error(message)
+        add_to_scenario_log(f"[ERROR]: {message}")
         shutil.rmtree(C.DEFAULT_LOCAL_TMP, ignore_errors=True)
         sys.stdout.flush()
         sys.stderr.flush()

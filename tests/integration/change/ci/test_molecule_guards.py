@@ -190,7 +190,7 @@ def test_the_vault_password_of_ansible_cfg_is_used_and_the_failed_task_is_named(
     cause, advice, _details = failure()
     assert "in the task Decrypt" in cause and "ANSIBLE_VAULT_PASSWORD_FILE" in advice[0]
     (tmp_path / ".password").write_text("password")
-    assert failure() == ("the playbook site.yml has failed: on node-1, in the task Last: the end", [], ())
+    assert failure().cause.startswith("the playbook site.yml has failed: on node-1, in the task Last (site.yml:")
 
 
 def test_the_playbook_has_ansibles_default_directories_and_no_time_limit(tmp_path):

@@ -14,8 +14,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.failure import (
     FailedTask,
     Failure,
+    PlaybookOutput,
     playbook_failure,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.shown_tasks import ShownTask
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.review_files import ReviewFiles, ScenarioResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
@@ -35,19 +37,32 @@ ADVICE = ("ANSIBLE_VAULT_PASSWORD_FILE", "the file packages", "molecule-notest")
     ("template", {"msg": "'policy' is undefined"}, [False, False, False]),
     ("metal.nodenet.floating_ip", {"msg": "So the export is partial or old"}, [False, False, False])])
 def test_the_advice_fits_the_cause(action, result, advice):
-    failure = playbook_failure("it has failed", FailedTask.of("node1", "Set up", action, result), [])
+    task = FailedTask.of("node1", ShownTask("Set up", "site.yml:3", is_ours=False), action, result)
+    failure = playbook_failure("it has failed", task, PlaybookOutput([], [], can_decrypt=False))
     message = result.get("msg", "No package").rstrip(".")
     assert failure.cause == f"it has failed: on node1, in the task Set up: {message}"
     assert [text in " ".join(failure.advice) for text in ADVICE] == advice
+    withheld = playbook_failure("it has failed", task, PlaybookOutput([], [], can_decrypt=True))
+    assert withheld.cause == "it has failed: on node1, in the task Set up (site.yml:3)"
+    assert withheld.advice[:-1] == failure.advice and "NODENET_FULL_OUTPUT" in withheld.advice[-1]
 
 
 @pytest.mark.parametrize(("line", "has_advice"), [
     ("[ERROR]: Attempting to decrypt but no vault secrets found", True),
     ("ERROR! the role 'wall' was not found", False)])
 def test_without_a_failed_task_the_cause_is_ansibles_error(line, has_advice):
-    failure = playbook_failure("it has failed", None, ["PLAY [nodes]", line, "PLAY RECAP"])
+    output = PlaybookOutput(["PLAY [nodes]"], ["+a diff", line, "--- before", "+a diff"], can_decrypt=False)
+    failure = playbook_failure("it has failed", None, output)
     assert failure.cause == f"it has failed: {line.partition(' ')[2]}"
-    assert bool(failure.advice) == has_advice
+    assert bool(failure.advice) == has_advice and failure.details == [line]
+
+
+@pytest.mark.parametrize("origin", ["Origin: {}:7:3", "The error appears to be in '{}': line 7, column 3"])
+def test_with_a_vault_password_only_the_place_of_ansibles_error_is_told(tmp_path, origin):
+    (file := tmp_path / "site.yml").touch()
+    full = ["[ERROR]: marked", origin.format(file), "Origin: /marked:1", "7 token: marked"]
+    failure = playbook_failure("it has failed", None, PlaybookOutput([], full, can_decrypt=True))
+    assert "marked" not in str(failure) and failure.cause == f"it has failed ({file}:7)"
 
 
 def test_only_a_vault_password_that_cannot_fail_is_taken_over(tmp_path, monkeypatch):
