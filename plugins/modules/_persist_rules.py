@@ -22,9 +22,10 @@ options:
       - V(present) installs the agent and the units. V(absent) removes the agent with its saved data, and the units.
       - V(forgotten) deletes the last-applied configurations of O(modules), and the units if none is left.
       - V(stopped) and V(started) stop and start healing, and the service of the role C(metal.nodenet.follow).
+      - V(with_follow) installs the unit that loads the ingress filter at boot, which that service needs.
       - V(without_follow) removes that service and its credentials.
     type: str
-    choices: [present, absent, forgotten, stopped, started, without_follow]
+    choices: [present, absent, forgotten, stopped, started, with_follow, without_follow]
     default: present
   modules:
     description: The modules for O(state=forgotten).

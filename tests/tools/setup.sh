@@ -85,10 +85,10 @@ install_debian_packages() {
 
 # The nodes of tests/lab/kubelets run these programs. They are only unpacked: an installation would start and enable
 # containerd on this machine, replace its busybox, and could change the runtime and the network plugins of podman.
-# The same is true for BIRD and the CNI plugins, which the slow tests start in their own namespaces.
+# The same is true for BIRD and the CNI plugins, which the slow tests start in their own namespaces, and for ufw.
 unpack_node_packages() {
     case $what in
-        lab) packages="busybox-static containerd containernetworking-plugins runc" ;;
+        lab) packages="busybox-static containerd containernetworking-plugins runc ufw" ;;
         slow) packages="bird2 containernetworking-plugins" ;;
         *) return 0 ;;
     esac

@@ -15,7 +15,7 @@ from ..cluster.versions import older_warning
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import describe
-from ..netfilter.nftables.own_table import PREFIXES
+from ..netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
@@ -50,6 +50,7 @@ from .last_versions import last_stamp, older_on_node, record_stamp, source_of_en
 from .lock import locked
 from .look_hashes import with_hashes
 from .lost_values import BlankJudge
+from .opened_filter import is_opened, note_closed
 from .option_changes import configured_changes, given_changes, option_changes, with_observed
 from .pod_entries import (
     POD_MODULES,
@@ -353,12 +354,21 @@ class _Session:
             self._remembered = self._stored.params is None and keep_until_reboot(
                 self._state_dir, self._in_force, self._configuration, options,
                 partial(self._before_write, runs.RULES))
+        if self._module.name == INGRESS_MODULE and is_opened(self._state_dir):
+            self._close_filter()
         if not options.check_mode:
             self._record()
             if self._places and result.plans:
                 self._places.note_run(self._state_dir, self._module.name, result.plans[0], options)
             if self._options_before is not None:
                 self._note_handover(self._options_before)
+
+    def _close_filter(self) -> None:
+        """End what the agent's command ``open-filter`` has begun. That is a change, even if no rule differs."""
+        self._remembered = self._remembered or not self._changes_rules
+        if not self._options.check_mode:
+            self._before_write(runs.RULES)
+            note_closed(self._state_dir, self._is_guarded)
 
     def _note_handover(self, old: Params) -> None:
         """Tell the guard which options the rules had, so that a rollback need not restore old endpoints."""

@@ -15,7 +15,8 @@ from ..reconcile.result import RunResult
 
 PORT_OPEN = Code(
     "port-open", BROKEN, "clients get to a port that an ingress entry must keep them from",
-    "Write the node again. Find the program that removes the rules of the table nodenet")
+    "Write the node again. Unless somebody has run open-filter, find the program that removes the rules of the table "
+    "nodenet")
 
 
 def with_open_ports(result: RunResult, context: RunContext) -> RunResult:

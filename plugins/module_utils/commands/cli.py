@@ -4,6 +4,7 @@
 """The command line of the node agent, which runs without Ansible.
 
     python3 nodenet.pyz --state-dir DIR restore | heal | follow | roll-back --run ID [--wait] | status | check
+    python3 nodenet.pyz --state-dir DIR restore-filter | open-filter
     python3 nodenet.pyz trace DESTINATION [PORT] [--source ADDRESS] [--protocol NAME] [--saves PATH]
     python3 nodenet.pyz compare BEFORE AFTER [--address ADDRESS]
 
@@ -52,6 +53,8 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument("--state-dir", default=DEFAULT_PATH, help="default: %(default)s")
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("restore", help="after a reboot: roll back an unconfirmed run, and restore all rules")
+    commands.add_parser("restore-filter", help="at boot, before the network: load the confirmed ingress filter")
+    commands.add_parser("open-filter", help="let all clients in, until the next write of the ingress entries")
     commands.add_parser("heal", help="restore all rules if some are missing; fast if none is")
     follow = commands.add_parser("follow", help="watch the cluster and the node's pods, and keep the rules up to date")
     follow.add_argument("--pods", action="store_true", help="only the pods; ends when no entry names one")
@@ -139,12 +142,20 @@ def _run(options: argparse.Namespace) -> bool:
         # The threads that watch the cluster may be inside OpenSSL, and crash if it is cleaned up at the exit.
         atexit.register(os._exit, 0)
         return True
-    from ..agent.healing.heal import heal, restore
+    return _restore_rules(options.command, state_dir)
 
-    if options.command == "heal":
-        return heal(state_dir, log)
+
+def _restore_rules(command: str, state_dir: StateDir) -> bool:
+    if command in ("restore-filter", "open-filter"):
+        from ..agent.healing.filter_commands import open_filter, restore_filter
+
+        return (open_filter if command == "open-filter" else restore_filter)(state_dir, log)
+    from ..agent.healing.heal import heal, restore
+    from .pod_service import follow_pods_if_needed, start_if_missing
+
+    if command == "heal":
+        return all([heal(state_dir, log), start_if_missing(state_dir, log)])
     from ..system.boot_forwarding import restore_forwarding
-    from .pod_service import follow_pods_if_needed
 
     # The rollback of an unconfirmed run can restore the file with the sysctls, so it comes first.
     is_restored = all([restore(state_dir, log), restore_forwarding(log)])

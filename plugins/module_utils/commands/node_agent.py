@@ -22,6 +22,7 @@ from ..agent.installed_agent import agent_path
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..agent.lock import locked
+from ..agent.opened_filter import note_closed
 from ..option_table import OptionTable, option
 from ..reconcile.owner import SERVICE_MODULE
 from ..runtime_files import is_running
@@ -224,6 +225,7 @@ def _remove_files(state_dir: StateDir) -> list[str]:
     """Remove all files of the collection. Return the names of other files, which stay. Needs the lock."""
     for folder in (AGENT, CACHE, APPLIED, PENDING, GUARD, PREVIOUS, FOLLOW):
         shutil.rmtree(state_dir.file(folder), ignore_errors=True)
+    note_closed(state_dir)
     for name in (LOCALNET, LOG, LOCK):
         state_dir.remove(name)
     try:

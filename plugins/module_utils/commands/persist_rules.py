@@ -20,17 +20,21 @@ from ..option_table import option
 from ..reconcile.owner import SERVICE_MODULE
 from ..state_dir import APPLIED, FOLLOW
 from ..stored.format import StateError
+from ..system.boot_order import units_before_filter
 from ..system.changes import SystemChanges
 from ..system.end_state import ABSENT, ItemKind, presence
 from ..system.system_change import AGENT
-from ..system.unit_texts import FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
-from ..system.units import SystemdUnits, service_manager
+from ..system.unit_texts import FILTER, FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
+from ..system.units import SystemdUnits, service_manager, show_units
 from . import node_agent
 from .pod_service import follow_pods_if_needed
 from .stored_services import forget_services
 
 #: The timer comes first: it could start its service again.
 _HEALING = (HEAL_TIMER, HEAL_SERVICE)
+_AT_BOOT = (FILTER, RESTORE)
+#: Seconds that the network waits for the filter at most.
+_FILTER_TIMEOUT = 60
 _AGENT_CHANGES = {"present": "the node agent of this version is installed",
                   "absent": "the node agent and its data are removed",
                   "forgotten": "last-applied configurations are deleted"}
@@ -42,7 +46,8 @@ class PersistOptions(node_agent.AgentOptions):
     """The options of the module ``_persist_rules``."""
 
     state: str = option("str", "present",
-                        choices=["present", "absent", "forgotten", "stopped", "started", "without_follow"])
+                        choices=["present", "absent", "forgotten", "stopped", "started", "with_follow",
+                                 "without_follow"])
     modules: Sequence[str] = option("list", list(MODULE_ORDER), elements="str", choices=list(MODULE_ORDER))
     units: str = option("str", "auto", choices=["auto", "always", "never"])
     unit_dir: str = option("path", "/etc/systemd/system")
@@ -66,14 +71,13 @@ def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -
         # The agent is removed before the units: if its removal fails, the node still heals.
         _change_agent(options, changes, warn)
         if units:
-            units.remove([FOLLOW_SERVICE, *_HEALING, RESTORE])
+            units.remove([FOLLOW_SERVICE, *_HEALING, *_AT_BOOT])
     elif options.state == "forgotten":
         _forget(options, units, changes, warn, forgotten)
+    elif options.state == "with_follow":
+        _add_filter_unit(options, SystemdUnits(options.unit_dir, changes))
     elif options.state == "without_follow":
-        SystemdUnits(options.unit_dir, changes).remove([FOLLOW_SERVICE])
-        _remove_credentials(os.path.join(options.state_dir, FOLLOW), changes)
-        if not options.check_mode:
-            follow_pods_if_needed(options.state_dir, warn)
+        _remove_follower(options, changes, warn)
     elif units and options.state == "stopped":
         for name in units.installed([*_HEALING, FOLLOW_SERVICE]):
             units.stop(name)
@@ -105,28 +109,57 @@ def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callabl
 def _install(options: PersistOptions, units: SystemdUnits | None, changes: SystemChanges,
              warn: Callable[[str], None]) -> None:
     _change_agent(options, changes, warn)
-    agent = f"{options.state_dir}/agent/nodenet.pyz"
-    command = f"{options.python or lasting_python()} {agent} --state-dir {options.state_dir}"
+    agent, command = _agent_command(options)
     if units is None:
         changes.notes.append(
             f"no systemd units are installed (service manager: {service_manager()}, persistence_units: "
             f'{options.units}). Run "{command} restore" at boot, before the kubelet starts. Run it with "heal" instead '
-            f"every {options.heal_interval} seconds")
+            f'every {options.heal_interval} seconds, and with "restore-filter" before the network starts')
         return
     _check_agent(options, agent, warn)
-    if not options.python:
-        command = f"{UNIT_LAUNCHER} {command}"
-    values = {"agent": agent, "command": command, "interval": options.heal_interval, "timeout": options.timeout}
-    names = [RESTORE, *_HEALING] if options.heal else [RESTORE]
-    written = {name for name in names if units.write(name, UNIT_TEXTS[name].format(**values))}
-    if written:
-        units.change("daemon-reload")
-    units.enable(RESTORE)
+    written = _write_units(options, units, [*_AT_BOOT, *_HEALING] if options.heal else _AT_BOOT)
+    for name in _AT_BOOT:
+        units.enable(name)
     if not options.heal:
         units.remove(_HEALING)
         return
     units.enable(HEAL_TIMER)
     units.start(HEAL_TIMER, again=not written.isdisjoint(_HEALING))
+
+
+def _agent_command(options: PersistOptions) -> tuple[str, str]:
+    """Return the path of the agent, and the command that starts it."""
+    agent = f"{options.state_dir}/agent/nodenet.pyz"
+    return agent, f"{options.python or lasting_python()} {agent} --state-dir {options.state_dir}"
+
+
+def _write_units(options: PersistOptions, units: SystemdUnits, names: Sequence[str]) -> set[str]:
+    """Write and load the files of some units. Return those that have changed."""
+    agent, command = _agent_command(options)
+    values = {"agent": agent, "command": command if options.python else f"{UNIT_LAUNCHER} {command}",
+              "interval": options.heal_interval, "timeout": options.timeout,
+              "filter_timeout": min(options.timeout, _FILTER_TIMEOUT),
+              "earlier_units": " ".join(units_before_filter(show_units))}
+    written = {name for name in names if units.write(name, UNIT_TEXTS[name].format(**values))}
+    if written:
+        units.change("daemon-reload")
+    return written
+
+
+def _add_filter_unit(options: PersistOptions, units: SystemdUnits) -> None:
+    """The follower restores rules without the role ``persistence``, but only after the network has started."""
+    # That role can write the unit with other options.
+    if len(units.installed(_AT_BOOT)) < len(_AT_BOOT):
+        _write_units(options, units, [FILTER])
+    units.enable(FILTER)
+
+
+def _remove_follower(options: PersistOptions, changes: SystemChanges, warn: Callable[[str], None]) -> None:
+    units = SystemdUnits(options.unit_dir, changes)
+    units.remove([FOLLOW_SERVICE] if units.installed([RESTORE]) else [FOLLOW_SERVICE, FILTER])
+    _remove_credentials(os.path.join(options.state_dir, FOLLOW), changes)
+    if not options.check_mode:
+        follow_pods_if_needed(options.state_dir, warn)
 
 
 def _check_agent(options: PersistOptions, agent: str, warn: Callable[[str], None]) -> None:
@@ -159,7 +192,7 @@ def _forget(options: PersistOptions, units: SystemdUnits | None, changes: System
         changes.notes.append("node_persistence is false, but the node keeps the last-applied configurations of "
                              f"{', '.join(remaining)} and the units that restore them, because {reason}.")
     elif units and result["installed"]:
-        units.remove([*_HEALING, RESTORE])
+        units.remove([*_HEALING, RESTORE] if units.installed([FOLLOW_SERVICE]) else [*_HEALING, *_AT_BOOT])
 
 
 def _remove_credentials(folder: str, changes: SystemChanges) -> None:

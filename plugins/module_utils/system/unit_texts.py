@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+FILTER = "nodenet-filter.service"
 RESTORE = "nodenet-restore.service"
 HEAL_SERVICE = "nodenet-heal.service"
 HEAL_TIMER = "nodenet-heal.timer"
@@ -14,6 +15,29 @@ FOLLOW_SERVICE = "nodenet-follow.service"
 #: The text of each unit, for ``str.format``. With ``env`` first, the SELinux policy of the Red Hat family treats the
 #: agent as an ordinary service, and not as an init script.
 UNIT_TEXTS = {
+    FILTER: """\
+# Written by the role metal.nodenet.persistence.
+[Unit]
+Description=Load this node's ingress filter before the network starts
+ConditionPathExists={agent}
+# cloud-init starts the network before sysinit.target, so this unit must not wait for that target.
+DefaultDependencies=no
+After={earlier_units}
+Wants=network-pre.target
+Before=network-pre.target shutdown.target
+Conflicts=shutdown.target
+
+[Service]
+Type=oneshot
+# The network starts after this time, and also after a failure.
+TimeoutStartSec={filter_timeout}s
+TimeoutStopSec=5s
+SyslogIdentifier=nodenet
+ExecStart=/usr/bin/env {command} restore-filter
+
+[Install]
+WantedBy=multi-user.target
+""",
     RESTORE: """\
 # Written by the role metal.nodenet.persistence.
 [Unit]

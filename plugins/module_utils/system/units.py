@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Sequence
+import shlex
+from collections.abc import Collection, Sequence
 
 from ..netfilter.errors import SilentToolError, ToolError, ToolTimeoutError
 from ..netfilter.kernel.process import find_tool, run_tool
@@ -107,6 +108,15 @@ def state_at_boot(name: str) -> str:
 def state_now(name: str) -> str:
     """Return the value of ``ItemKind.UNIT_NOW``. Raises ``NetfilterError``."""
     return _STARTED if _active_state(name) in _RUNNING else "stopped"
+
+
+def show_units(names: Collection[str], properties: Sequence[str]) -> list[dict[str, list[str]]]:
+    """Return the words of some properties for each unit. Raises ``NetfilterError``."""
+    text = _systemctl("show", f"--property={','.join(properties)}", "--", *names)
+    units = [dict(line.partition("=")[::2] for line in block.splitlines()) for block in text.split("\n\n")]
+    # systemctl quotes a name with an escaped character.
+    return [{key: shlex.split(value) if '"' in value else value.split() for key, value in unit.items()}
+            for unit in units]
 
 
 def _is_enabled(name: str) -> bool:

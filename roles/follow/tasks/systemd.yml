@@ -35,6 +35,13 @@
 - name: Install the node agent
   ansible.builtin.import_tasks: agent.yml
 
+- name: Load the ingress filter at boot, before the network starts
+  metal.nodenet._persist_rules:
+    state: with_follow
+    state_dir: "{{ follow_state_dir }}"
+    unit_dir: "{{ follow_unit_dir }}"
+    python: "{{ follow_python }}"
+
 # Check mode does not write the unit, so it cannot enable a new one.
 - name: Enable and start the program
   ansible.builtin.systemd_service:

@@ -3,8 +3,9 @@ argument_specs:
   main:
     short_description: Restore a node's NAT rules after a reboot or a flush
     description:
-      - Installs the node agent and the systemd units that run it. One unit restores the rules at boot, before the
-        kubelet starts. A timer regularly checks whether another program has flushed the rules.
+      - Installs the node agent and the systemd units that run it. At boot, one unit loads the ingress filter before
+        the network starts, and one restores all rules before the kubelet starts. A timer regularly checks whether
+        another program has flushed the rules.
       - The agent restores only what the modules saved with their option C(remember).
     author:
       - The metal.nodenet authors

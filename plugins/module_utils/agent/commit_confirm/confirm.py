@@ -12,8 +12,8 @@ import time
 from collections.abc import Callable
 
 from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir, WriteError
-from ...stored.format import StateError
-from .. import last_applied
+from ...stored.format import NewerFormatError, StateError
+from .. import last_applied, opened_filter
 from . import clock, guard, runs, timer
 from .guard import ArmedGuard
 
@@ -39,8 +39,7 @@ def finish_confirmation(state_dir: StateDir) -> str:
     run_id = str(confirmed.get("run_id"))
     timer.stop(state_dir, str(confirmed.get("timer")), run_id)
     for name in state_dir.names(PENDING):
-        configuration = last_applied.read(state_dir, PENDING, name.rpartition(".")[0])
-        if configuration is not None and configuration.params is None:
+        if _is_removal(state_dir, name.rpartition(".")[0]):
             state_dir.remove(APPLIED, name)
             state_dir.remove(PENDING, name)
         else:
@@ -50,6 +49,17 @@ def finish_confirmation(state_dir: StateDir) -> str:
     except WriteError as error:
         return str(error)
     return ""
+
+
+def _is_removal(state_dir: StateDir, module: str) -> bool:
+    try:
+        configuration = last_applied.read(state_dir, PENDING, module)
+    except NewerFormatError:
+        raise
+    except StateError:
+        # A damaged file is moved like the others, so that it stops only its own module.
+        return False
+    return configuration is not None and configuration.params is None
 
 
 def try_to_finish_confirmation(state_dir: StateDir, warn: Callable[[str], None]) -> None:
@@ -81,5 +91,6 @@ def remove_guard_files(state_dir: StateDir) -> None:
         state_dir.remove_unfinished(folder)
     for name in state_dir.names(PENDING):
         state_dir.remove(PENDING, name)
+    opened_filter.forget_run(state_dir)
     state_dir.remove(*guard.SYSTEM)
     state_dir.remove(*guard.SNAPSHOT)

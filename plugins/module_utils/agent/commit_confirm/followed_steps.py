@@ -199,7 +199,9 @@ def _present_objects(state_dir: StateDir, present: Configuration) -> dict[str, l
     if has_unsaved_objects(present):
         # The saved objects can be older than the snapshot.
         return None
-    saved = FollowedObjects(state_dir, lambda _warning: None).read(configurations_in_force(state_dir))
+    # A damaged file of another module must not stop the rollback.
+    readable = configurations_in_force(state_dir, on_damage=lambda _module, _error: None)
+    saved = FollowedObjects(state_dir, lambda _warning: None).read(readable)
     return objects_for(present, saved)
 
 

@@ -19,7 +19,7 @@ from .. import last_applied
 from ..installed_agent import agent_path
 from ..last_applied import Configuration, OnDamage
 from ..launcher import lasting_python
-from ..opened_filter import is_opened
+from ..opened_filter import is_opened, was_opened_before_run
 from . import clock
 
 #: Exists while a guard is armed.
@@ -119,6 +119,8 @@ def configuration_in_force(state_dir: StateDir, module: str) -> Configuration | 
 
 
 def _may_be_confirmed(state_dir: StateDir) -> bool:
+    if state_dir.exists(*CONFIRMED):
+        return True
     try:
         armed = read_armed(state_dir)
     except NewerFormatError:
@@ -132,6 +134,11 @@ def _may_be_confirmed(state_dir: StateDir) -> bool:
 def configurations_in_force(state_dir: StateDir, on_damage: OnDamage | None = None) -> list[Configuration]:
     """Return :func:`configuration_in_force` of all modules. ``on_damage``: see ``last_applied.read_each``."""
     return last_applied.read_each(partial(configuration_in_force, state_dir), on_damage)
+
+
+def keeps_filter_open(state_dir: StateDir) -> bool:
+    """Return whether an operator has opened the filter, and no confirmed run has closed it since."""
+    return is_opened(state_dir) or (was_opened_before_run(state_dir) and state_dir.exists(*ARMED))
 
 
 def is_rolling_back(state_dir: StateDir) -> bool:

@@ -154,6 +154,12 @@ def plan_ingress(node: NodeState, texts: Mapping[str, str | None]) -> OwnPartSte
     return OwnPartStep(dataplane, plan, [], is_early=not (plan and IngressEdit(node, plan.tables, {}).openings()))
 
 
+def plan_open_filter() -> OwnPartStep:
+    """Return the step that removes the part of ``ingress_filter`` in both families."""
+    dataplane = OwnTableDataplane(INGRESS_MODULE, lambda _family: None, corrects_sources=False)
+    return OwnPartStep(dataplane, dataplane.plan(_context(KernelState())), [], is_early=False)
+
+
 def _context(node: NodeState, diff_limit: int = 1) -> RunContext:
     """Return the context of a plan that is not written. An address that cannot be announced is no error."""
     context = RunContext(RunOptions(check_mode=True, families=FAMILIES, diff_limit=diff_limit), (), node,

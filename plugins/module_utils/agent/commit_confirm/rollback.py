@@ -15,7 +15,7 @@ A program can be killed at any moment, so one rename or one removal decides each
 - *Undo an ended run*: the same with the link ``undoing``, which is made first.
 
 A write can also fail at any moment. Before the deciding step, that is an error, and nothing has changed. After it, it
-is a warning: the file of that step stays, and ``valid_configurations`` tells what the other files should say.
+is a warning: the file of that step stays, and ``healing/confirmed.py`` tells what the other files should say.
 All functions need the lock.
 """
 
@@ -30,13 +30,14 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.programs import describe
+from ...netfilter.nftables.own_table import INGRESS_MODULE
 from ...node_state.from_kernel import KernelState
 from ...pods.records import write_pod_record
 from ...reconcile.iptables import route_localnet
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
-from ...state_dir import APPLIED, PENDING, StateDir
+from ...state_dir import APPLIED, StateDir
 from ...stored.format import StateError
-from .. import last_applied
+from .. import last_applied, opened_filter
 from ..earlier_runs import ENDPOINTS, write_option_records
 from ..endpoint_pods import dead_endpoints, read_endpoint_pods
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
@@ -48,6 +49,7 @@ from . import clock, guard, old_settings, runs, timer
 from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
 from .history import History
+from .own_parts import plan_open_filter
 from .scope import RollbackScope
 from .snapshot import Snapshot, read_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
@@ -120,9 +122,13 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     declare(Purpose.ROLLBACK)
     snapshot, run = _read_snapshot(state_dir, guard.SNAPSHOT), runs.of_guard(state_dir, armed)
     written = [module for module in MODULE_ORDER if module in run.modules]
-    scope = RollbackScope(state_dir, run, written, takeover, is_armed=True)
-    lost = scope.lost_by_reboot() if rebooted else []
+    opened = [INGRESS_MODULE] if guard.keeps_filter_open(state_dir) else []
+    scope = RollbackScope(state_dir, run, [module for module in written if module not in opened], takeover,
+                          is_armed=True)
+    lost = [module for module in scope.lost_by_reboot() if module not in opened] if rebooted else []
     steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope, maybe_lost=lost), lock_timeout, lost)
+    if opened:
+        steps.append(plan_open_filter())
     # A run can replace a record without a write.
     recorded = [module for module in MODULE_ORDER if module in written or module in snapshot.records]
     kept, warnings = _left_to_follower(state_dir, snapshot, scope)
@@ -247,6 +253,9 @@ def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, loc
         return _restore(state_dir, plan, log), plan
 
     log(f"rolling back run {armed.run_id}: {reason}")
+    if opened_filter.was_opened_before_run(state_dir):
+        with _recording(log):
+            opened_filter.note_opened(state_dir)
     restored, plan = again_after_hang(restore, log)
     for sentence in (*plan.not_restored, *plan.warnings):
         log(f"warning: {sentence}")
@@ -333,6 +342,8 @@ def undo(state_dir: StateDir, run: runs.Run, log: Log, lock_timeout: int = LOCK_
     with _recording(log):
         for configuration in plan.configurations:
             last_applied.store(state_dir, configuration)
+        if INGRESS_MODULE in plan.restored_modules:
+            opened_filter.note_closed(state_dir)
         history.note_undone(run, plan.restored_modules, plan.left_modules)
         _end_undo(state_dir)
     log(f"{f'run {run.run_id}' if run.run_id else 'the last confirmed run'} is rolled back; restored: "
@@ -369,6 +380,8 @@ def finish(state_dir: StateDir, log: Log, reason: str) -> None:
         try_to_finish_confirmation(state_dir, log)
     armed = guard.read_armed(state_dir)
     if armed is not None:
+        # If the rollback fails, the services of the node must not write the rules of this run again.
+        clock.run_out(armed.run_id, armed.since)
         roll_back(state_dir, armed, reason, log, rebooted=True)
     if guard.is_rolling_back(state_dir):
         log("finishing the interrupted rollback of a confirmed run")
@@ -381,15 +394,9 @@ def finish(state_dir: StateDir, log: Log, reason: str) -> None:
         remove_guard_files(state_dir)
 
 
-def valid_configurations(state_dir: StateDir) -> list[Configuration]:
-    """Return the last-applied configurations as they will be once a confirmation or a rollback is recorded."""
-    configurations = {configuration.module: configuration for configuration in last_applied.read_all(state_dir)}
-    if state_dir.exists(*guard.CONFIRMED):
-        for module in MODULE_ORDER:
-            if pending := last_applied.read(state_dir, PENDING, module):
-                configurations[module] = pending
-    if guard.is_rolling_back(state_dir) and (run := interrupted_undo(state_dir, history := History(state_dir))):
-        plan = plan_undo(state_dir, history, run, LOCK_TIMEOUT)
-        configurations.update({configuration.module: configuration for configuration in plan.configurations})
-    return [configurations[module] for module in MODULE_ORDER
-            if module in configurations and configurations[module].params is not None]
+def undone_configurations(state_dir: StateDir) -> dict[str, Configuration]:
+    """Return the last-applied configurations that an interrupted undo has yet to store, by module."""
+    history = History(state_dir)
+    run = interrupted_undo(state_dir, history)
+    configurations = plan_undo(state_dir, history, run, LOCK_TIMEOUT).configurations if run else ()
+    return {configuration.module: configuration for configuration in configurations}

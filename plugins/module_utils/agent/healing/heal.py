@@ -15,11 +15,13 @@ from ...reconcile.flow_cleanup import finish_cleanup, is_interrupted, recorded_s
 from ...reconcile.iptables import route_localnet
 from ...runtime_files import is_running, read_runtime_file, write_runtime_file
 from ...state_dir import APPLIED, FOLLOW, GUARD, StateDir
+from ...stored.format import StateError
 from .. import last_applied
 from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..lock import LockedError, locked
 from ..pod_entries import announces_addresses, is_outdated, pod_configurations, with_present_markers
+from .confirmed import Failures, confirmed_configurations
 from .markers import UNFINISHED_RESTORE, MarkerCheck, own_table_faults
 from .places import misplaced_modules
 from .schedule import ComparisonSchedule
@@ -31,20 +33,26 @@ _GRACE_SECONDS = 15.0
 
 
 def restore(state_dir: StateDir, log: Log) -> bool:
-    """Restore the last confirmed state after a reboot. Return False if a module failed."""
+    """Restore the last confirmed state after a reboot. Return False if anything failed."""
+    failures = Failures(log)
     with locked(state_dir, "restore"):
         state_dir.check_versions()
-        configurations = _finish(state_dir, log, "the node was rebooted, or restore was run by hand")
+        configurations = _finish(state_dir, log, failures, "the node was rebooted, or restore was run by hand")
         route_localnet.resume(state_dir)
-        return _reapply(state_dir, configurations, log)
+        return _reapply(state_dir, configurations, log) and not failures
 
 
 def heal(state_dir: StateDir, log: Log) -> bool:
-    """Restore what is missing or misplaced. Return False if a module failed.
+    """Restore what is missing or misplaced. Return False if anything failed.
 
     Does nothing while another program changes the node.
     """
-    return all([_restore_damage(state_dir, log), _follow_pods(state_dir, log), _tell_neighbours(log)])
+    failures, results = Failures(log), []
+    with failures.logged():
+        results.append(_restore_damage(state_dir, log, failures))
+    with failures.logged():
+        results.append(_follow_pods(state_dir, log))
+    return all([*results, _tell_neighbours(log), not failures])
 
 
 def _tell_neighbours(log: Log) -> bool:
@@ -81,7 +89,7 @@ def _follow_pods(state_dir: StateDir, log: Log) -> bool:
         return True
 
 
-def _restore_damage(state_dir: StateDir, log: Log) -> bool:
+def _restore_damage(state_dir: StateDir, log: Log, failures: Failures) -> bool:
     # The program that follows the cluster restores newer rules than those of the last-applied configuration.
     if (is_running(FOLLOW) or not state_dir.exists(APPLIED)) and not guard.is_unfinished(state_dir):
         write_runtime_file(UNFINISHED_RESTORE, {})
@@ -89,16 +97,16 @@ def _restore_damage(state_dir: StateDir, log: Log) -> bool:
     try:
         with locked(state_dir, "heal", wait=0):
             route_localnet.resume(state_dir)
-            armed = guard.read_armed(state_dir)
-            if armed is not None and armed.remaining > -_GRACE_SECONDS:
+            if _is_guarded(state_dir):
                 return True
             configurations = list(map(with_present_markers, _finish(
-                state_dir, log, "the guard had expired, but its timer did not roll back")))
+                state_dir, log, failures, "the guard had expired, but its timer did not roll back")))
             # That program goes on while a confirmation cannot be recorded.
             if is_running(FOLLOW) and state_dir.exists(*guard.CONFIRMED):
                 return True
             check = MarkerCheck()
-            if _is_damaged(state_dir, configurations, check, log):
+            configurations, is_flushed = _check_markers(state_dir, configurations, check, log, failures)
+            if is_flushed:
                 return _reapply(state_dir, configurations, log)
             _finish_cleanup(log)
             outdated = _outdated_modules(state_dir, configurations, check, log)
@@ -110,28 +118,44 @@ def _restore_damage(state_dir: StateDir, log: Log) -> bool:
         return True
 
 
-def _finish(state_dir: StateDir, log: Log, reason: str) -> list[Configuration]:
-    """End a guard or what was interrupted. Return the configurations that the node must have then."""
+def _is_guarded(state_dir: StateDir) -> bool:
+    """Return whether a run can still be confirmed, or its timer is about to roll back."""
+    try:
+        armed = guard.read_armed(state_dir)
+    except StateError:
+        # No run is confirmed with a damaged file. ``_finish`` reports it.
+        return False
+    return armed is not None and armed.remaining > -_GRACE_SECONDS
+
+
+def _finish(state_dir: StateDir, log: Log, failures: Failures, reason: str) -> list[Configuration]:
+    """End a guard or what was interrupted. Return the configurations that the node must have, also if that fails."""
     # The snapshot is the last file that a rollback removes. One that was killed at once has left only a temporary file.
-    if not (guard.is_unfinished(state_dir) or state_dir.exists(*guard.SNAPSHOT) or state_dir.unfinished(GUARD)):
-        return list(last_applied.read_all(state_dir))
-    from ..commit_confirm.rollback import finish, valid_configurations
+    if guard.is_unfinished(state_dir) or state_dir.exists(*guard.SNAPSHOT) or state_dir.unfinished(GUARD):
+        from ..commit_confirm.rollback import finish
 
-    finish(state_dir, log, reason)
-    return valid_configurations(state_dir)
+        with failures.logged():
+            finish(state_dir, log, reason)
+    with failures.logged():
+        last_applied.check_names(state_dir)
+    return confirmed_configurations(state_dir, failures)
 
 
-def _is_damaged(state_dir: StateDir, configurations: Sequence[Configuration], check: MarkerCheck, log: Log) -> bool:
+def _check_markers(state_dir: StateDir, configurations: Sequence[Configuration], check: MarkerCheck, log: Log,
+                   failures: Failures) -> tuple[list[Configuration], bool]:
+    """Return the configurations whose markers can be checked, and whether all of these must run again."""
     if read_runtime_file(UNFINISHED_RESTORE):
         log("the last attempt to restore the rules did not finish")
-        return True
-    damaged = False
+        return list(configurations), True
+    checked, is_flushed = [], False
     for configuration in configurations:
-        path = state_dir.file(APPLIED, configuration.module + ".json")
-        for text in check.missing(configuration.markers or {}, path):
-            log(f"{configuration.module}: missing: {text}")
-            damaged = True
-    return damaged
+        with failures.logged(f"{configuration.module}: NOT restored"):
+            path = state_dir.file(APPLIED, configuration.module + ".json")
+            for text in check.missing(configuration.markers or {}, path):
+                log(f"{configuration.module}: missing: {text}")
+                is_flushed = True
+            checked.append(configuration)
+    return checked, is_flushed
 
 
 def _outdated_modules(state_dir: StateDir, configurations: Sequence[Configuration], check: MarkerCheck,

@@ -49,11 +49,15 @@ def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: L
 
 def apply_to_present_pods(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> bool:
     """Run the modules whose rules have other pods, and store nothing. Return False if any failed. Needs the lock."""
-    followed, results = followed_objects(state_dir, configurations, log), []
     for configuration in configurations:
         log(f"{configuration.module}: the pods or the addresses of the node have changed")
-        results.append(_run_again(state_dir, configuration, followed, log, []))
-    return None not in results
+    return run_again(state_dir, configurations, log)
+
+
+def run_again(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> bool:
+    """Run some modules, and store nothing. Return False if any failed. Needs the lock."""
+    followed = followed_objects(state_dir, configurations, log)
+    return None not in [_run_again(state_dir, configuration, followed, log, []) for configuration in configurations]
 
 
 def followed_objects(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> dict[str, list[Any]]:
@@ -93,6 +97,9 @@ def _run_again(state_dir: StateDir, configuration: Configuration, followed: dict
     except KeyError as error:
         log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} lacks the option {error}. Another "
             "release wrote the file. Run the module again with remember: true.")
+        return None
+    except (TypeError, AttributeError) as error:
+        log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} may be damaged: {error!r}")
         return None
     log(f"{module}: " + (f"restored: {describe_counts(done.counts)}" if done.changed else "nothing was missing"))
     return done

@@ -193,7 +193,7 @@ def test_heal_does_nothing_while_another_program_holds_the_lock(agent: Agent) ->
 
 @pytest.mark.parametrize("fault", ["cluster missing", "cluster changed", "truncated", "unknown module", "no markers"])
 @pytest.mark.slow
-def test_heal_names_a_damaged_file_and_writes_nothing(agent: Agent, tmp_path: Path, fault: str) -> None:
+def test_heal_names_a_damaged_file_and_writes_nothing_from_it(agent: Agent, tmp_path: Path, fault: str) -> None:
     items = {"kind": "List", "items": [*CLUSTER["services"], *CLUSTER["endpoint_slices"]]}
     (tmp_path / "cluster.json").write_text(json.dumps(items))
     agent.node.module(cluster=str(tmp_path / "cluster.json"), remote_src=True, **agent.options,
@@ -219,7 +219,7 @@ def test_heal_names_a_damaged_file_and_writes_nothing(agent: Agent, tmp_path: Pa
     assert done.returncode == 1
     assert (str(cached) if "cluster" in fault else str(path)) in done.stderr
     assert "Traceback" not in done.stderr
-    assert agent.node.saves() == broken
+    assert (agent.node.saves() == broken) == (fault != "unknown module")
 
 
 @pytest.mark.slow

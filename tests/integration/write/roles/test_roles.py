@@ -253,7 +253,8 @@ def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
                "persistence_units": "always", "persistence_unit_dir": str(units)}
     fleet.role("node", **cluster, node_persistence="true").ok()
     unit_files = sorted(path.name for path in units.iterdir())
-    assert unit_files == ["nodenet-heal.service", "nodenet-heal.timer", "nodenet-restore.service"]
+    assert unit_files == ["nodenet-filter.service", "nodenet-heal.service", "nodenet-heal.timer",
+                          "nodenet-restore.service"]
 
     # If the rules cannot be removed, healing continues.
     damaged = fleet.state_dir("node-1") / "guard/armed.json"
