@@ -327,13 +327,6 @@ releases:
   0.15.0:
     changes:
       breaking_changes:
-        - All (1st step) - Before you upgrade, write the plans that you have reviewed,
-          and confirm or roll back each run whose guard is armed. A new version refuses
-          the plans of another one, and may be unable to write under its guard.
-        - All (2nd step) - Upgrade all controllers. Review with ``--check --diff``
-          before you write, and read the summary and the warnings. The review stops
-          at each value that is no longer valid, and warns about each variable that
-          no longer exists.
         - All (can change rules) - A floating IP gets no rule for an exported pod
           that its node lacks. Export again.
         - 'All (can change rules) - Each of Calico''s modules runs if its list is
@@ -380,40 +373,19 @@ releases:
           in use, ``outgoing`` with an unanswered address, and another machine's address.
         - 'Roles - An empty ``nodenet_refuse`` no longer lifts the default gate. Use
           ``node_refuse: []``.'
-      bugfixes:
-        - Change windows - A rollback announces no address that another node holds.
-        - Diagnosis - An address is in effect only if its replies return.
-        - Follow - An invalid Service or EndpointSlice no longer stops all updates.
-        - Follow - Its playbook restarts one follower at a time.
-        - Input - A partial export is refused after IPVS mode, too.
-        - Modules (can change rules) - A node reaches its announced addresses. A pod
-          with ``ports`` keeps its source at its own Service.
-        - Modules - A floating IP no longer passes to the next pod at its address.
-          UDP flows with an old source are deleted.
-      major_changes:
-        - All - Entries that name pods need no export. Each node finds its pods, and
-          ``nodenet-pods`` moves their rules.
-        - Modules - ``ingress_filter``, and ``node_ingress`` of the role, let only
-          some clients reach a port.
-      minor_changes:
-        - Change windows - An edit can be undone after later runs.
-        - Input - The playbook ``export`` writes an export without secrets.
-        - Modules - Floating IPs work beside Felix. Egress entries have ``announce``
-          and ``*``. Announcements are repeated after link changes.
-        - Molecule - The scenario runs your playbook and its own tasks, also without
-          an export.
-      release_summary: A node finds its own pods, and a module runs if it has input.
+  0.16.0:
+    changes:
+      breaking_changes:
+        - All (1st step) - Before you upgrade, write the plans that you have reviewed,
+          and confirm or roll back each run whose guard is armed. A new version refuses
+          the plans of another one, and may be unable to write under its guard.
+        - All (2nd step) - Upgrade all controllers. Review with ``--check --diff``
+          before you write, and read the summary and the warnings. The review stops
+          at each value that is no longer valid, and warns about each variable that
+          no longer exists.
+      release_summary: A closed port stays closed, and an address stays with its pod.
         To upgrade, begin with the 1st and 2nd step below. Then follow the porting
         guide of each version after yours.
-      security_fixes:
-        - Modules - Only a process with ``NET_ADMIN`` counts as kube-proxy or Felix.
     fragments:
-      - 0.15.0.yml
-      - last.yml
-      - release-0.15.0.yml
-    modules:
-      - description: Let only some clients connect to ports of a node or of a floating
-          IP
-        name: ingress_filter
-        namespace: ''
+      - 0.16.0.yml
     release_date: '2027-01-09'

@@ -7,7 +7,7 @@
 
 The release applies two clusters, plans a third one, and applies that under a guard which stays armed. On a second node,
 it applies the first cluster, follows the second one, and audits the third one. These files are in ``following``.
-On a third node, it writes floating IPs and egress entries, of which some name pods. These files are in ``entries``.
+On a third node, it writes floating IPs, and egress and ingress entries. Some name pods. These files are in ``entries``.
 """
 
 from __future__ import annotations
@@ -46,7 +46,11 @@ ENTRIES = {
         {"external": "192.0.2.26", "internal": "10.244.1.26", "outgoing": True}],
     "node_egress": [{"from": "billing/invoice-0", "address": "192.0.2.21"},
                     {"from": "shop/*", "to": ["198.51.100.0/24"], "address": "192.0.2.22"},
-                    {"from": "10.244.1.128/25", "address": "192.0.2.23"}]}
+                    {"from": "10.244.1.128/25", "address": "192.0.2.23"}],
+    "node_ingress": [{"ports": [9100, "53/udp"], "allow": ["198.51.100.0/24"]},
+                     {"address": "192.0.2.25", "ports": [587], "allow": []}],
+    # Nobody answers ARP for this address.
+    "node_accept": ["192.0.2.26"]}
 
 
 def objects(number):

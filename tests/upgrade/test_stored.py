@@ -209,6 +209,8 @@ def test_entries_that_name_no_pod_return_after_a_reboot(release, tmp_path):
         assert "--to-destination 10.244.1.26" in host.save("ipv4")
         table = host.exec("nft", "list", "table", "ip", "nodenet")
         assert all(text in table for text in ("192.0.2.26", "10.244.1.128/25", "192.0.2.23")), table
+        has_filter = (tmp_path / "state/applied/ingress_filter.json").exists()
+        assert ('drop comment "192.0.2.25:587/tcp"' in table) == has_filter, table
 
 
 @pytest.mark.parametrize("release", ALL)
@@ -267,7 +269,7 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
     ("19d0fe81", True, False), ("c1f9cd1b", True, False), ("cb0dff40", True, False), ("fd690330", True, False),
     ("2c935d63", True, False), ("51e9a74a", True, False), ("eea313b5", True, False), ("f81c4ed7", True, False),
     ("05b6b2a1", True, False), ("e9595892", True, False), ("9a0e7121", True, False), ("55fe9483", True, False),
-    ("aa167260", True, False)], indirect=["old"])
+    ("aa167260", True, False), ("b4ca0c25", True, False)], indirect=["old"])
 def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept):
     old.guard("confirmed", "run-3")
     if not remember:

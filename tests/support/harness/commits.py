@@ -17,7 +17,7 @@ import pytest
 from support.harness.playbooks import PlaybookRun
 
 #: Tests of an upgrade under traffic start with this release.
-PREVIOUS_RELEASE = "aa167260"
+PREVIOUS_RELEASE = "b4ca0c25"
 _TOP = Path(__file__).resolve().parents[3]
 
 
