@@ -52,14 +52,20 @@ def read_runtime_file(name: str) -> Mapping[str, Any]:
         return {}
 
 
-def write_runtime_file(name: str, content: Mapping[str, Any]) -> None:
-    """Write a file, or remove it if there is no content. Errors are ignored: programs also work without the file."""
-    with contextlib.suppress(OSError, StateError):
+def write_runtime_file(name: str, content: Mapping[str, Any], misleads_if_old: bool = False) -> None:
+    """Write a file, or remove it if there is no content. Errors are ignored: programs also work without the file.
+
+    ``misleads_if_old``: remove a file that cannot be replaced, as on a full disk.
+    """
+    try:
         if content:
             os.makedirs(_FOLDER, mode=0o700, exist_ok=True)
             write_atomically(runtime_path(name), json.dumps(RUNTIME_RECORD.stamp(content)).encode())
         else:
             os.unlink(runtime_path(name))
+    except (OSError, StateError):
+        if content and misleads_if_old:
+            write_runtime_file(name, {})
 
 
 @contextlib.contextmanager

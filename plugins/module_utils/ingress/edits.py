@@ -52,6 +52,15 @@ class EntryEdit(NamedTuple):
     effects: list[str]
 
 
+def admission_of(node: NodeState, family: str, rules: Sequence[IngressRule], part: NftTable | None) -> Admission:
+    """Return whom some entries let in, with the pods and nodes that a part of the table has."""
+    inside = [text for texts in inner_addresses(part, INGRESS_MODULE) for text in texts]
+    if knows_pods_by_links(part):
+        inside += [route.network for route in node.read(NETWORK).routes.get(family, ())
+                   if any(fnmatchcase(link, pattern) for link in route.interfaces for pattern in POD_LINKS)]
+    return Admission(rules, Addresses.of_node(node, family, ()).local, union(map(network_ranges, inside)))
+
+
 class FamilyEdit:
     """The entries of one family before and after a run. Raises ``NetfilterError``."""
 
@@ -61,16 +70,10 @@ class FamilyEdit:
         self.old_part, self.new_part = (part_of(table, INGRESS_MODULE) for table in (plan.before, plan.after))
         self.present, self.new = _readable(rules_in(self.old_part)), rules_in(self.new_part)
         self.last = self.present if last is None else last
-        self.before, self.after = self._admission(self.present, self.old_part), self._admission(self.new, self.new_part)
+        self.before = admission_of(node, family, self.present, self.old_part)
+        self.after = admission_of(node, family, self.new, self.new_part)
         #: What the node would do without drift.
-        self.intended = self._admission(self.last, self.old_part or self.new_part)
-
-    def _admission(self, rules: Sequence[IngressRule], part: NftTable | None) -> Admission:
-        inside = [text for texts in inner_addresses(part, INGRESS_MODULE) for text in texts]
-        if knows_pods_by_links(part):
-            inside += [route.network for route in self._node.read(NETWORK).routes.get(self.host.family, ())
-                       if any(fnmatchcase(link, pattern) for link in route.interfaces for pattern in POD_LINKS)]
-        return Admission(rules, self.host.local, union(map(network_ranges, inside)))
+        self.intended = admission_of(node, family, self.last, self.old_part or self.new_part)
 
     @cached_property
     def edited(self) -> list[Meeting]:

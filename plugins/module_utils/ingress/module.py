@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from ipaddress import ip_address
 from typing import Any
 
@@ -22,13 +23,16 @@ from ..own_table.entry_checks import refuse_empty_key
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
-from ..reconcile.own_table.dataplane import OwnTableDataplane
+from ..reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
+from ..reconcile.result import RunResult
 from ..trace.compare.admission import Admission, meetings
 from .entries import IngressEntry, read_entries, rules_in_family
+from .intruders import end_intruders
 from .options import IngressOptions
 
 
 def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
+    context.finish = partial(_end_intruders, context)
     if not options.has_desired_state:
         return OwnTableDataplane(INGRESS_MODULE, lambda _family: None, corrects_sources=False)
     warnings: list[str] = []
@@ -42,6 +46,15 @@ def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunC
     return OwnTableDataplane(
         INGRESS_MODULE, lambda family: render_part(family, rules_in_family(entries, family), *inside.in_family(family)),
         warnings, corrects_sources=False)
+
+
+def _end_intruders(context: RunContext, result: RunResult) -> RunResult:
+    if context.node.is_live and context.may_write and not context.options.check_mode:
+        is_agent = context.warn_instead_of_refusing() is not None
+        for plan in result.plans:
+            if isinstance(plan, OwnTablePlan):
+                context.warnings += end_intruders(context.node, plan.tables, is_agent)
+    return result
 
 
 def _ignored(entries: Sequence[IngressEntry], families: Sequence[str]) -> Iterator[str]:

@@ -14,7 +14,7 @@ import re
 import socket
 import struct
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
 
@@ -170,15 +170,22 @@ def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
 
 
 def _with_wrong_source(family: str, selectors: Sequence[FlowSelector]) -> list[Flow]:
+    return select_flows(family, lambda flow: any(selector.has_wrong_source(flow) for selector in selectors), True)
+
+
+def select_flows(family: str, is_selected: Callable[[Flow], bool], only_udp: bool = False) -> list[Flow]:
+    """Return the flows that pass a test, which must not depend on the port of the client. Raises ``FlowError``."""
     match_path = _path_pattern(family, with_client=True).match
     unselected: set[tuple[bytes, ...] | None] = set()
     flows = []
-    for message in _dump_flows(family, _ONLY_UDP):
+    for message in _dump_flows(family, _ONLY_UDP if only_udp else b""):
+        if only_udp and _IS_UDP not in message:
+            continue
         match = match_path(message, _NFGENMSG.size)
         path = match.groups() if match else None
-        if path in unselected or _IS_UDP not in message or (flow := _parse_flow(family, message)) is None:
+        if path in unselected or (flow := _parse_flow(family, message)) is None:
             continue
-        if any(selector.has_wrong_source(flow) for selector in selectors):
+        if is_selected(flow):
             flows.append(flow)
         elif path:
             unselected.add(path)

@@ -24,11 +24,11 @@ from .table_names import legacy_tables
 
 #: The sockets of a namespace with more listeners are unknown, and so are those of the pods that come after this time.
 _MOST_OF_POD, _MOST_OF_NODE, _SECONDS = 500, 10_000, 10
-_NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _INET_DIAG_SKV6ONLY, _DIAG_MESSAGE_SIZE = 4, 20, 11, 72
+NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, _INET_DIAG_SKV6ONLY, _DIAG_MESSAGE_SIZE = 4, 20, 11, 72
 #: The number of each protocol, and the state of its sockets that accept any client.
 _PROTOCOLS = {"tcp": (socket.IPPROTO_TCP, 10), "udp": (socket.IPPROTO_UDP, 7)}
 _RTM_GETLINK, _LINK_MESSAGE_SIZE, _IFLA_LINKINFO, _IFLA_INFO_KIND = 18, 16, 18, 1
-_MAPPED_PREFIX = bytes(10) + b"\xff\xff"
+MAPPED_PREFIX = bytes(10) + b"\xff\xff"
 _is_first_process = re.compile(r"^NSpid:(?:\s+\d+)+\s+1$", re.MULTILINE).search
 
 
@@ -79,9 +79,9 @@ def _listeners(most: int) -> list[Listener] | None:
 
 def _from_netlink(protocol: str) -> Iterator[Listener]:
     number, state = _PROTOCOLS[protocol]
-    with Netlink(_NETLINK_SOCK_DIAG) as kernel:
+    with Netlink(NETLINK_SOCK_DIAG) as kernel:
         for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
-            for message in kernel.dump(_SOCK_DIAG_BY_FAMILY, struct.pack("=BBxxI48x", family, number, 1 << state)):
+            for message in kernel.dump(SOCK_DIAG_BY_FAMILY, struct.pack("=BBxxI48x", family, number, 1 << state)):
                 only_ipv6 = dict(attributes(message, _DIAG_MESSAGE_SIZE)).get(_INET_DIAG_SKV6ONLY) == b"\1"
                 yield _listener(protocol, int.from_bytes(message[4:6], "big"), message[8:8 + size], only_ipv6)
 
@@ -101,7 +101,7 @@ def _from_proc(protocol: str) -> Iterator[Listener]:
 
 
 def _listener(protocol: str, port: int, packed: bytes, only_ipv6: bool) -> Listener:
-    packed = packed.removeprefix(_MAPPED_PREFIX)
+    packed = packed.removeprefix(MAPPED_PREFIX)
     if len(packed) == 4:
         return Listener(protocol, port, socket.inet_ntoa(packed))
     return Listener(protocol, port, socket.inet_ntop(socket.AF_INET6, packed), not any(packed) and not only_ipv6)
