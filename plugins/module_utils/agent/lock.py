@@ -1,21 +1,28 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The lock of a state directory: only one program at a time changes the node's rules or the files in the directory."""
+"""The lock of a state directory: only one program at a time changes the node's rules or the files in the directory.
+
+The exception is the service for pods, which only repeats stored configurations. It takes the lock of one module
+(``module_locks.py``). The holder of the node's lock has those of all modules, until it calls :func:`keep_only`.
+"""
 
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from enum import IntEnum
+from functools import partial
 
 from ..netfilter.kernel import process
 from ..netfilter.kernel.process_tree import open_files
 from ..state_dir import LOCK, StateDir, try_to_lock
 from ..stored.format import StateError
 from . import lock_carrier
+from .module_locks import LOCKED_MODULES, claim
 
 #: Seconds to wait for another program. The first run with a very large cluster takes long.
 WAIT = 60.0
@@ -23,6 +30,8 @@ _RETRY_SECONDS = 0.05
 
 #: The descriptors of the locks that this process holds, each with that of its carrier if it has one.
 _held: dict[int, int | None] = {}
+#: Those of them that have released the lock of a module.
+_narrowed: set[int] = set()
 
 
 class Purpose(IntEnum):
@@ -37,6 +46,8 @@ class Purpose(IntEnum):
     OTHER = 0x6E6E01
     GUARDED_WRITE = 0x6E6E02
     ROLLBACK = 0x6E6E03
+    #: It has only the lock of one module.
+    ONE_MODULE = 0x6E6E04
 
 
 class LockedError(StateError):
@@ -54,17 +65,64 @@ def locked(state_dir: StateDir, holder: str | None, wait: float = WAIT,
     change ``lock_time``. Only a program with a name creates the state directory, so no service brings it back after
     a removal. The block gets the ``lock_time`` that the previous holder has left.
     """
-    handle = _acquire(state_dir, wait, while_waiting, may_create=holder is not None)
-    try:
-        carrier = _held[handle] = lock_carrier.create(handle, Purpose.OTHER)
+    handle = _acquire(state_dir, _try_node, wait, while_waiting, may_create=holder is not None)
+    with _holding(handle, Purpose.OTHER):
         previous = lock_time(state_dir)
         if holder is not None:
             # The text is only informative. A full or read-only disk must not prevent a rollback.
             with contextlib.suppress(OSError), open(state_dir.file(LOCK), "w", encoding="utf-8") as file:
                 file.write(f"{holder} (pid {os.getpid()})\n")
-        with process.inherited_by_tools(handle if carrier is None else carrier):
+        try:
             yield previous
+        finally:
+            if holder is not None and handle in _narrowed:
+                _change_lock_time(handle)
+
+
+@contextlib.contextmanager
+def module_locked(state_dir: StateDir, module: str) -> Iterator[None]:
+    """Hold the lock of one module, whose configuration and rules no run changes meanwhile.
+
+    Raises ``LockedError`` at once if another program has it.
+    """
+    handle = _acquire(state_dir, partial(claim, modules=[module]), 0, lambda: None, may_create=False)
+    with _holding(handle, Purpose.ONE_MODULE):
+        yield
+
+
+def keep_only(modules: Collection[str]) -> None:
+    """Let the service for pods go on with all modules but these, if this process holds the node's lock.
+
+    The caller must leave the rules and the configurations of the other modules alone, until it calls this with them.
+    Raises ``LockedError`` if the service does not give a module back.
+    """
+    deadline = time.monotonic() + WAIT
+    for handle in _held:
+        while not claim(handle, modules):
+            if time.monotonic() >= deadline:
+                raise LockedError(f"the service for pods has not ended its update within {WAIT:g} seconds. Try again.")
+            time.sleep(_RETRY_SECONDS)
+        if handle in _narrowed and not set(modules).isdisjoint(LOCKED_MODULES):
+            _change_lock_time(handle)
+        _narrowed.add(handle)
+
+
+def _change_lock_time(handle: int) -> None:
+    """Let the service read the configurations again. It may have done so since this process has got the lock."""
+    with contextlib.suppress(OSError):
+        os.utime(handle, ns=(time.time_ns(), time.time_ns()))
+
+
+@contextlib.contextmanager
+def _holding(handle: int, purpose: Purpose) -> Iterator[None]:
+    """Let tools inherit a lock, and release it at the end."""
+    try:
+        os.lseek(handle, purpose, os.SEEK_SET)
+        carrier = _held[handle] = lock_carrier.create(handle, purpose)
+        with process.inherited_by_tools(handle if carrier is None else carrier):
+            yield
     finally:
+        _narrowed.discard(handle)
         if (carrier := _held.pop(handle, None)) is not None:
             os.close(carrier)
         os.close(handle)
@@ -88,7 +146,7 @@ def purpose_of(pid: int, path: str) -> Purpose | None:
             continue
         with contextlib.suppress(OSError), open(f"/proc/{pid}/fdinfo/{descriptor}", encoding="utf-8") as file:
             fields = {name: value for name, _colon, value in (line.partition(":") for line in file)}
-            if "FLOCK" in fields.get("lock", "") and os.path.samefile(f"/proc/{pid}/fd/{descriptor}", path):
+            if "lock" in fields and os.path.samefile(f"/proc/{pid}/fd/{descriptor}", path):
                 return _purpose(int(fields["pos"]))
     return None
 
@@ -113,7 +171,19 @@ def lock_time(state_dir: StateDir) -> int:
         return 0
 
 
-def _acquire(state_dir: StateDir, wait: float, while_waiting: Callable[[], None], may_create: bool) -> int:
+def _try_node(handle: int) -> bool:
+    """Take the node's lock with those of all modules, or none. A program that waits must not look like a holder."""
+    if not try_to_lock(handle):
+        return False
+    if claim(handle, LOCKED_MODULES):
+        return True
+    claim(handle, ())
+    fcntl.flock(handle, fcntl.LOCK_UN)
+    return False
+
+
+def _acquire(state_dir: StateDir, try_once: Callable[[int], bool], wait: float, while_waiting: Callable[[], None],
+             may_create: bool) -> int:
     """Return the file descriptor of the locked file."""
     path, deadline = state_dir.file(LOCK), time.monotonic() + wait
     while True:
@@ -130,7 +200,7 @@ def _acquire(state_dir: StateDir, wait: float, while_waiting: Callable[[], None]
             raise StateError(f"{path} cannot be opened: {error.strerror}") from None
         try:
             os.lseek(handle, Purpose.OTHER, os.SEEK_SET)
-            while not try_to_lock(handle):
+            while not try_once(handle):
                 if time.monotonic() >= deadline:
                     raise LockedError(f"{holder_name(state_dir)} has held {path} for more than {wait:g} seconds. "
                                       "Try again.")

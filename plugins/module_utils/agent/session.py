@@ -47,7 +47,7 @@ from .installed_agent import check_agent, reads_current_formats
 from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
 from .last_versions import last_stamp, older_on_node, record_stamp, source_of_entries
-from .lock import locked
+from .lock import keep_only, locked
 from .look_hashes import with_hashes
 from .lost_values import BlankJudge
 from .opened_filter import is_opened, note_closed
@@ -92,6 +92,7 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
     with lock():
         if not options.check_mode:
             finish_confirmation(state_dir)
+            keep_only([module.name])
         if has_follower and not options.check_mode:
             followed = followed_input(state_dir, module.name, params.cluster_read_at)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)

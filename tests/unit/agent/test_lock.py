@@ -123,3 +123,35 @@ def test_the_lock_works_on_a_full_disk(tmp_path: Path, monkeypatch: pytest.Monke
     state = StateDir(str(tmp_path / "state"))
     with locked(state, "rollback"), pytest.raises(LockedError), locked(state, "other program", wait=0):
         pass
+
+
+def _is_free(state, module):
+    try:
+        with lock.module_locked(state, module):
+            return True
+    except LockedError:
+        return False
+
+
+def test_a_run_has_the_locks_of_all_modules_until_it_names_its_own(tmp_path):
+    state, modules = StateDir(str(tmp_path / "state")), ("floating_ip", "egress_nat", "ingress_filter")
+    with locked(state, "a run"):
+        assert [_is_free(state, module) for module in modules] == [False, False, False]
+        lock.keep_only(["kube_nat_chains"])
+        assert [_is_free(state, module) for module in modules] == [True, True, True]
+        # The service may have read the configuration by now, and must read it again.
+        seen = lock.lock_time(state)
+        lock.keep_only(["egress_nat"])
+        assert [_is_free(state, module) for module in modules] == [True, False, True]
+        assert lock.lock_time(state) != seen
+
+
+def test_a_run_waits_for_an_update_of_the_service_and_sees_who_makes_it(tmp_path):
+    state = StateDir(str(tmp_path / "state"))
+    with locked(state, "the first run"):
+        pass
+    with lock.module_locked(state, "egress_nat"):
+        assert lock.purpose_of(os.getpid(), state.file("lock")) is Purpose.ONE_MODULE
+        with pytest.raises(LockedError), locked(state, "a run", wait=0):
+            pass
+        assert _is_free(state, "floating_ip")

@@ -33,6 +33,7 @@ class _Patience(NamedTuple):
 _PATIENCE = {
     Purpose.GUARDED_WRITE: _Patience(0.5, "writes for the run that is to be rolled back"),
     Purpose.OTHER: _Patience(1.5, "has not begun to write, and is in the way of the rollback"),
+    Purpose.ONE_MODULE: _Patience(1.5, "or the service for pods is in the way of the rollback"),
     Purpose.ROLLBACK: _Patience(30, "is rolling back too"),
 }
 
@@ -63,7 +64,8 @@ class Blockers:
         if not purposes:
             self._tell(f"waiting for {path}. Its holder is in another PID namespace, or has just ended")
             return
-        oldest = min(purposes, key=lambda process: process.started)
+        # The service for pods comes and goes beside a run, and must not start the time of that run again.
+        oldest = min(purposes, key=lambda process: (purposes[process] is Purpose.ONE_MODULE, process.started))
         purpose = purposes[oldest]
         if purpose not in _PATIENCE:
             self._tell(f"waiting for {path}, which {_names([oldest])} holds. That is no program of this release, so it "

@@ -43,7 +43,7 @@ from ..endpoint_pods import dead_endpoints, read_endpoint_pods
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..healing.confirmed_places import Places, note_rollback, places_before
 from ..last_applied import MODULE_ORDER, Configuration
-from ..lock import Purpose, declare
+from ..lock import Purpose, declare, keep_only
 from ..pod_entries import POD_MODULES, names_pods, read_unstored, write_unstored
 from . import clock, guard, old_settings, runs, timer
 from .confirm import remove_guard_files, try_to_finish_confirmation
@@ -126,6 +126,7 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     scope = RollbackScope(state_dir, run, [module for module in written if module not in opened], takeover,
                           is_armed=True)
     lost = [module for module in scope.lost_by_reboot() if module not in opened] if rebooted else []
+    keep_only([*written, *lost, *opened])
     steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope, maybe_lost=lost), lock_timeout, lost)
     if opened:
         steps.append(plan_open_filter())
@@ -287,6 +288,7 @@ def plan_undo(state_dir: StateDir, history: History, run: runs.Run, lock_timeout
     """Return what undoes a confirmed run, or the rules that a rollback has left. Raises ``NetfilterError``."""
     snapshot = _read_snapshot(state_dir, run.snapshot)
     scope = RollbackScope(state_dir, run, history.open_modules(run), takeover)
+    keep_only([*scope.written, *run.edited])
     kept, warnings = _left_to_follower(state_dir, snapshot, scope)
     followed = _followed_steps(state_dir, snapshot, scope, run.edited)
     rewritten = {step.label: step.configuration for step in followed}

@@ -22,6 +22,7 @@ from ...trace.evaluate.rule_set import RuleSet
 from ..follow.followed import has_unsaved_objects
 from ..last_applied import Configuration
 from ..last_input import recorded_params
+from ..lock import keep_only
 from .reapply import Log, followed_objects, prepare_run, reapply
 
 #: The chains that are empty with some objects or options, like all sets and maps.
@@ -37,6 +38,7 @@ _Filled = dict[tuple[str, str], bool]
 def compare_and_repair(state_dir: StateDir, configuration: Configuration, has_other_addresses: bool, log: Log) -> bool:
     """Restore the rules of Services if they are damaged. Return False after a failure. Needs the lock."""
     try:
+        keep_only([configuration.module])
         damage = list(_find_damage(state_dir, configuration, has_other_addresses, log))
     except (NetfilterError, ValueError, KeyError) as error:
         log(f"{configuration.module}: NOT compared with its last-applied configuration: {error}")

@@ -27,6 +27,7 @@ from ..entry_records import write_records
 from ..follow.followed import FollowedObjects, objects_for
 from ..followed_input import as_items
 from ..last_applied import Configuration
+from ..lock import keep_only
 from ..modules import MODULES
 from .confirmed_places import keep_places, read_places
 from .markers import UNFINISHED_RESTORE
@@ -83,6 +84,7 @@ def _run_again(state_dir: StateDir, configuration: Configuration, followed: dict
     """Return None after a failure. ``half_written`` receives the module if its writes could not be undone."""
     module = configuration.module
     try:
+        keep_only([module])
         context, build = prepare_run(state_dir, configuration, followed)
         try:
             done = run(context, build)

@@ -29,6 +29,7 @@ from ...netfilter.nftables.own_table import (
     part_of,
     with_part,
 )
+from ...netfilter.nftables.plan import TablePlan
 from ...netfilter.nftables.summary import hash_tables
 from ...netfilter.source_flows import SourceChange, entry_chains
 from ...node_state.from_kernel import KernelState
@@ -49,6 +50,18 @@ from ..node_rules import read_node_rules
 from .announcements import AnnouncementPlan
 
 _AddressNames = Callable[[RuleSet, RuleSet], Sequence[AddressName]]
+
+
+class _PartTool(TableTool):
+    """The table for one module. The service for pods can write the part of another module at the same time."""
+
+    def __init__(self, nft: Nft, family: str, module: str, generation: int | None) -> None:
+        super().__init__(nft, family, TABLE, _may_stay, generation)
+        self._module = module
+
+    def plan(self, current: NftTable | None, desired: NftTable | None) -> TablePlan:
+        """Return what gives the module its part of a desired table. All other parts stay as they are."""
+        return super().plan(current, with_part(current, self._module, part_of(desired, self._module)))
 
 
 @dataclass(frozen=True)
@@ -98,7 +111,8 @@ class OwnTableDataplane:
         return replace(self, desired=lambda name: (other if name == family else self).desired(name))
 
     def _plan(self, context: RunContext, desired: Callable[[str], NftTable | None]) -> OwnTablePlan:
-        nft, node = Nft(), context.node
+        node = context.node
+        nft = node.new_nft()
         with context.timer.phase("render"):
             parts = {family: desired(family) for family in context.families() if family in self.families}
         states = []
@@ -106,7 +120,7 @@ class OwnTableDataplane:
             for family, part in parts.items():
                 # To list a table shows before any write that nft is missing.
                 current = node.table(family, TABLE) if part else node.own_table(family)
-                states.append(TableState(TableTool(nft, family, TABLE, _may_stay, node.generation()), current,
+                states.append(TableState(_PartTool(nft, family, self.module, node.generation()), current,
                                          with_part(current, self.module, part)))
         return OwnTablePlan(self.module, states, self._whole_table(), context, self.address_names)
 
