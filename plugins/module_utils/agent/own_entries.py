@@ -37,9 +37,10 @@ def has_pod_names(params: Mapping[str, Any]) -> bool:
 
 
 def needs_service(params: Mapping[str, Any]) -> bool:
-    """Return whether entries name pods, announce addresses, or keep clients out."""
+    """Return whether entries name pods, announce addresses, keep clients out, or are stored and go beyond Felix."""
     announces = _has_key(params, "announce") or _has_key(params, "announce", "entries")
-    return has_pod_names(params) or announces or has_filter(params)
+    is_stored = bool(params.get("remember")) and has_own_entries(params)
+    return has_pod_names(params) or announces or has_filter(params) or is_stored
 
 
 def has_filter(params: Mapping[str, Any]) -> bool:

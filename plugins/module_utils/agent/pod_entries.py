@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, INGRESS_MODULE
+from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, INGRESS_MODULE, PREFIXES, TABLE
 from ..pods.records import read_pod_record, write_bindings, write_pod_record
 from ..reconcile.announced_addresses import ANNOUNCED, note_addresses, noted_addresses
 from ..reconcile.owner import is_followed_node
@@ -23,11 +23,11 @@ from ..runtime_files import FOLLOW_PODS, UNSTORED, is_running, read_runtime_file
 from ..state_dir import FOLLOW, StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
-from .commit_confirm.guard import configurations_in_force
-from .last_applied import Configuration, has_configuration, refer_to_copy, store_cluster_file
-from .lock import locked
+from .commit_confirm.guard import configuration_in_force
+from .last_applied import Configuration, refer_to_copy, store_cluster_file
+from .lock import keep_only, locked
 from .opened_filter import is_opened
-from .own_entries import has_filter, has_pod_names
+from .own_entries import has_pod_names, needs_service
 
 if TYPE_CHECKING:
     from ..node_state.state import NodeState
@@ -54,7 +54,8 @@ def read_unstored(state_dir: StateDir, module: str) -> Configuration:
 def write_unstored(state_dir: StateDir, configuration: Configuration) -> None:
     """Replace that configuration. One without ``params`` is removed."""
     content = {"state_dir": state_dir.path, "configuration": LAST_APPLIED.stamp(configuration.to_json())}
-    write_runtime_file(UNSTORED.format(configuration.module), {} if configuration.params is None else content)
+    write_runtime_file(UNSTORED.format(configuration.module), {} if configuration.params is None else content,
+                       misleads_if_old=True)
 
 
 def names_pods(configuration: Configuration | None) -> bool:
@@ -64,7 +65,7 @@ def names_pods(configuration: Configuration | None) -> bool:
 
 def is_watched(configuration: Configuration) -> bool:
     """Return whether a service of the node writes the rules of a configuration: for new pods, or after a flush."""
-    return names_pods(configuration) or has_filter(configuration.params or {})
+    return needs_service(configuration.params or {})
 
 
 def keep_until_reboot(state_dir: StateDir, old: Configuration, configuration: Configuration, options: RunOptions,
@@ -100,27 +101,52 @@ def record_pods(configuration: Configuration, context: RunContext) -> None:
             write_bindings({})
 
 
+def kept_configuration(state_dir: StateDir, module: str) -> Configuration | None:
+    """Return the configuration in force if a service of the node must keep its rules. Raises ``StateError``."""
+    stored = configuration_in_force(state_dir, module)
+    if stored is not None:
+        is_kept = is_watched(stored) or _has_own_part(stored) or read_pod_record(module)
+        return stored if is_kept else None
+    unstored = read_unstored(state_dir, module)
+    return unstored if is_watched(unstored) and not (module == INGRESS_MODULE and is_opened(state_dir)) else None
+
+
+def _has_own_part(configuration: Configuration) -> bool:
+    """Return whether the rules of a configuration have a part in the collection's own table."""
+    with suppress(TypeError):
+        return any(TABLE in marker for marker in (configuration.markers or {}).get("nftables", ()))
+    # Healing reports damaged markers.
+    return False
+
+
 def pod_configurations(state_dir: StateDir) -> list[Configuration]:
-    """Return the configurations in force whose rules depend on pods or addresses. Raises ``StateError``."""
-    in_force = {configuration.module: configuration for configuration in configurations_in_force(state_dir)}
-    configurations = [in_force.get(module) or read_unstored(state_dir, module) for module in POD_MODULES]
-    return [configuration for configuration in configurations if names_pods(configuration)
-            or (configuration.module in in_force and read_pod_record(configuration.module))]
-
-
-def filter_configuration(state_dir: StateDir) -> Configuration | None:
-    """Return that of ``ingress_filter``, if it is in force and has entries. Raises ``StateError``."""
-    in_force = configurations_in_force(state_dir) if has_configuration(state_dir, INGRESS_MODULE) else ()
-    configuration = next((stored for stored in in_force if stored.module == INGRESS_MODULE),
-                         None) or read_unstored(state_dir, INGRESS_MODULE)
-    return configuration if is_watched(configuration) and not is_opened(state_dir) else None
+    """Return the configurations in force whose rules depend on pods or addresses, except damaged ones."""
+    configurations = []
+    for module in POD_MODULES:
+        # Healing reports a damaged file.
+        with suppress(StateError):
+            stored = configuration_in_force(state_dir, module)
+            configuration = stored or read_unstored(state_dir, module)
+            if names_pods(configuration) or (stored and read_pod_record(module)):
+                configurations.append(configuration)
+    return configurations
 
 
 def needs_follower(state_dir: StateDir) -> bool:
-    """Return whether the node has pods to follow, addresses to announce or a filter to keep. Raises ``StateError``."""
-    return announces_addresses() or filter_configuration(state_dir) is not None or any(
-        names_pods(configuration) or read_pod_record(configuration.module).get("held")
-        for configuration in pod_configurations(state_dir))
+    """Return whether the node has pods to follow, addresses to announce or a part of the table ``nodenet`` to keep.
+
+    Raises ``StateError`` if only a damaged file could tell.
+    """
+    errors = []
+    for module in PREFIXES:
+        try:
+            if kept_configuration(state_dir, module):
+                return True
+        except StateError as error:
+            errors.append(error)
+    if errors and not announces_addresses():
+        raise errors[0]
+    return announces_addresses()
 
 
 def announces_addresses() -> bool:
@@ -198,5 +224,8 @@ def read_rules_with_pods(state_dir: StateDir, node: NodeState) -> None:
     with suppress(NetfilterError), between_pod_updates(node, lambda: locked(state_dir, None, _LOCK_TIME)):
         for family in node.families():
             node.own_table(family)
-            if read_pod_record(FLOATING_IP_MODULE):
+        # The rules of many Services take seconds to read.
+        keep_only([FLOATING_IP_MODULE])
+        if read_pod_record(FLOATING_IP_MODULE):
+            for family in node.families():
                 read_node_rules(node, family)

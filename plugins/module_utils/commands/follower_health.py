@@ -16,10 +16,11 @@ from ..agent.commit_confirm.guard import configurations_in_force
 from ..agent.follow.options import read_options
 from ..agent.follow.resources import KINDS, follows_cluster
 from ..agent.follow.sharing import FollowerAnswer, FollowerState, ask_follower
-from ..agent.pod_entries import filter_configuration, has_pod_follower, needs_follower, read_rules_with_pods
+from ..agent.pod_entries import has_pod_follower, kept_configuration, needs_follower, read_rules_with_pods
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, node_path
+from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..node_state.parts.follower import POD_FOLLOWER, FollowerFault, FollowerHealth
 from ..node_state.state import NodeState
 from ..pods.local import SHOWS_NAMES
@@ -119,7 +120,7 @@ def read_pods_of_entries(node: NodeState, path: str) -> None:
         read_rules_with_pods(state_dir, node)
         node.has(BINDINGS)
         # On a node without names, a new pod is unknown until the next run anyway.
-        if (node.read(SHOWS_NAMES) and needs_follower(state_dir)) or filter_configuration(state_dir):
+        if (node.read(SHOWS_NAMES) and needs_follower(state_dir)) or kept_configuration(state_dir, INGRESS_MODULE):
             deadline = time.monotonic() + _GRACE_TIME
             while (fault := _pod_fault()) and time.monotonic() < deadline:
                 time.sleep(_RETRY_SECONDS)

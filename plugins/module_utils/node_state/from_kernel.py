@@ -13,7 +13,7 @@ from ..netfilter.kernel.borrowed_tools import BorrowedTools
 from ..netfilter.kernel.embedded_proxy import runs_proxy
 from ..netfilter.kernel.fingerprint import current_generation
 from ..netfilter.kernel.ipset import Ipset
-from ..netfilter.kernel.nft import Nft, chains_and_sets
+from ..netfilter.kernel.nft import chains_and_sets
 from ..netfilter.kernel.nft_messages import Fields
 from ..netfilter.kernel.programs import (
     EMBEDDING_PROGRAMS,
@@ -83,7 +83,7 @@ class KernelState(NodeState):
 
     def run_nft_list(self, family: str, name: str, chain: str = "") -> str | None:
         """Return the listing of a table or of one chain, as it is now; see ``Nft.list_table``."""
-        return (self._borrowed() if self._read_only else Nft()).list_table(family, name, chain)
+        return (self._borrowed() if self._read_only else self.new_nft()).list_table(family, name, chain)
 
     def names_in_table(self, family: str, name: str) -> list[str]:
         """Return the names of the chains and sets in an nftables table, without waiting for its rules."""

@@ -16,6 +16,7 @@ from ..netfilter.ipvs import Servers
 from ..netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools, select_rules
 from ..netfilter.kernel.interfaces import LocalRoute
 from ..netfilter.kernel.iptables import NFT
+from ..netfilter.kernel.nft import Nft
 from ..netfilter.kernel.programs import OtherProgram
 from ..netfilter.model import CurrentSet
 from ..netfilter.nftables.listing import parse_table
@@ -43,6 +44,8 @@ class NodeState:
     is_live = False
     #: The support bundle that the state is from. Unlike files that a user has saved, it may lack any part.
     bundle = ""
+    #: Returns the tool that reads nftables, and that writes the collection's own table.
+    new_nft: type[Nft] = Nft
 
     def __init__(self) -> None:
         #: Seconds since 1970. No part of a live node is older.

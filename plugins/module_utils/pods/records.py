@@ -28,8 +28,8 @@ def read_pod_record(module: str) -> Mapping[str, Any]:
 
 
 def write_pod_record(module: str, record: Mapping[str, Any]) -> None:
-    """Replace a record. An empty one is removed."""
-    write_runtime_file(f"pods-{module}", record)
+    """Replace a record. An empty one is removed. Without a record, the rules count as outdated."""
+    write_runtime_file(f"pods-{module}", record, misleads_if_old=True)
 
 
 def read_bindings() -> Mapping[str, int]:

@@ -239,7 +239,7 @@ class ClusterSource:
             self._statistics.queued(self._store.queued)
         compare = is_loading = False
         try:
-            with locked(self._state_dir, FOLLOW, while_waiting=self._loop.give_up_if_stopped) as previous_lock_time:
+            with locked(self._state_dir, FOLLOW, while_waiting=self._loop.while_waiting) as previous_lock_time:
                 compare = previous_lock_time not in (0, self._lock_time)
                 self._lock_time = lock_time(self._state_dir)
                 finish_confirmation(self._state_dir)

@@ -19,17 +19,19 @@ from contextlib import suppress
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import start_again
+from ...netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, INGRESS_MODULE
 from ...runtime_files import FOLLOW_PODS, FOLLOW_STARTS, is_running, read_runtime_file, running, write_runtime_file
 from ...state_dir import FOLLOW, StateDir
 from .. import pod_unit
 from ..commit_confirm.guard import is_unfinished
-from ..pod_entries import needs_follower
-from .filter_watch import FilterWatch
+from ..pod_entries import announces_addresses, needs_follower
 from .holder import AddressHolder
+from .kept_module import KeptModule
 from .loop import EventSource, Log, Loop
 from .pod_source import PodSource
 from .saved_objects import SavedObjects
 from .systemd import notify
+from .table_watch import TableWatch
 
 #: The program notices within so many seconds that another run has changed the node.
 _LONGEST_WAIT = 1.0
@@ -39,6 +41,8 @@ _SWITCH_INTERVAL = 0.0002
 _TOOL_TUNABLES = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"
 #: On a busy node, the rules of a pod must still come before its first process.
 _POD_NICENESS = -10
+#: After a flush, the filter returns before the floating IPs that it protects.
+_KEPT = (INGRESS_MODULE, FLOATING_IP_MODULE, EGRESS_MODULE)
 
 
 def follow(state_dir: StateDir, log: Log) -> None:
@@ -66,9 +70,9 @@ def _follow_cluster(state_dir: StateDir, log: Log) -> None:
     options, loop = read_options(state_dir), Loop(state_dir, log)
     with running(FOLLOW):
         write_runtime_file(FOLLOW_STARTS, {"count": read_runtime_file(FOLLOW_STARTS).get("count", 0) + 1})
-        cluster, holder = ClusterSource(loop, options), AddressHolder(loop)
-        pods = PodSource(loop, cluster.objects_of, holder.look_soon)
-        if _run(loop, [FilterWatch(loop, cluster.objects_of), pods, holder, cluster], lambda: True):
+        cluster = ClusterSource(loop, options)
+        loop.independent = _sources_of_node(loop, [KeptModule(loop, name, cluster.objects_of) for name in _KEPT])
+        if _run(loop, [*loop.independent, cluster], lambda: True):
             log("another version of this program was installed. systemd starts it")
     log("stopped. The rules stay as they are")
 
@@ -83,20 +87,27 @@ def follow_pods(state_dir: StateDir, log: Log) -> None:
     with suppress(OSError):
         os.setpriority(os.PRIO_PROCESS, 0, _POD_NICENESS)
     loop = Loop(state_dir, log)
-    holder, saved = AddressHolder(loop), SavedObjects(state_dir, log)
-    source = PodSource(loop, saved.objects_of, holder.look_soon)
+    saved = SavedObjects(state_dir, log)
+    modules = [KeptModule(loop, name, saved.objects_of) for name in _KEPT]
 
     def is_needed() -> bool:
+        has_entries = any(module.configuration or module.may_have_other_configuration() for module in modules)
         # A rollback can bring the entries back.
-        return not is_running(FOLLOW) and (source.has_entries or is_unfinished(state_dir))
+        return not is_running(FOLLOW) and (has_entries or announces_addresses() or is_unfinished(state_dir))
 
     with running(FOLLOW_PODS):
-        is_replaced = _run(loop, [FilterWatch(loop, saved.objects_of), source, holder], is_needed)
+        is_replaced = _run(loop, _sources_of_node(loop, modules), is_needed)
     if loop.stopped.is_set():
         raise SystemExit(pod_unit.SIGNAL_STATUS)
     # A run that has just added an entry may have seen this process, and so has started none.
     if (is_replaced or needs_follower(state_dir)) and os.path.exists(sys.argv[0]) and not is_running(FOLLOW):
         start_again()
+
+
+def _sources_of_node(loop: Loop, modules: Sequence[KeptModule]) -> list[EventSource]:
+    """Return the sources that need no cluster."""
+    holder = AddressHolder(loop)
+    return [*(TableWatch(loop, module) for module in modules), PodSource(loop, modules, holder.look_soon), holder]
 
 
 def _run(loop: Loop, sources: Sequence[EventSource], is_needed: Callable[[], bool]) -> bool:

@@ -7,14 +7,17 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Protocol
 
 from ...netfilter.errors import NetfilterError
+from ...netfilter.nftables.own_table import PREFIXES
 from ...pods.local import LocalPod
 from ...state_dir import StateDir
 from ..last_applied import Configuration
 from ..lock import LockedError
 from .garbage import GarbageCollector
+from .left_part import LeftPart, foreign_transactions
 from .resources import Objects
 from .updater import ModuleUpdater, Updated
 
@@ -44,20 +47,29 @@ class Loop:
         self.state_dir, self.log = state_dir, log
         self.changed, self.stopped = threading.Condition(), threading.Event()
         self.updaters: dict[str, ModuleUpdater] = {}
+        self.left_parts = {module: LeftPart(module) for module in PREFIXES}
+        #: The sources that do not need the node's lock.
+        self.independent: Sequence[EventSource] = ()
         self.garbage = GarbageCollector()
         #: The error of each module. That of a whole update has an empty name.
         self.errors: dict[str, str] = {}
 
-    def give_up_if_stopped(self) -> None:
-        """Raise ``LockedError`` to end the wait for the lock."""
+    def while_waiting(self) -> None:
+        """Serve the pods during a wait for the node's lock. Raises ``LockedError`` to end that wait."""
         if self.stopped.is_set():
             raise LockedError("the update is left out, because another program holds the lock")
+        for source in self.independent:
+            source.step()
 
     def update(self, configuration: Configuration, objects: Objects | None, compare: bool,
                pods: Sequence[LocalPod] | None = None) -> tuple[Updated | None, str]:
-        """Return the result of ``ModuleUpdater.update``, and the error if that has failed. Needs the lock."""
+        """Return the result of ``ModuleUpdater.update``, and the error if that has failed. Needs the module's lock."""
         module = configuration.module
         updater = self.updaters.setdefault(module, ModuleUpdater(self.state_dir, module, self.log))
+        part, transactions = self.left_parts.get(module), -1
+        if part:
+            with suppress(OSError):
+                transactions = foreign_transactions()
         try:
             updated = updater.update(configuration, objects, compare, pods)
         except (NetfilterError, ValueError) as error:
@@ -66,6 +78,10 @@ class Loop:
             return None, f"NOT updated: the last-applied configuration lacks the option {error}. Apply it again"
         if updated and updated.summary:
             self.log(f"{module}: {updated.summary} in {updated.seconds:.2f} s")
+        if updated and part:
+            # The part stays unverified after an error, which ``TableWatch`` then meets and reports.
+            with suppress(NetfilterError, OSError):
+                part.note_update(transactions, has_written=bool(updated.summary))
         return updated, ""
 
     def report(self, module: str, error: str) -> None:

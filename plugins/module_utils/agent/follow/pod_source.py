@@ -4,6 +4,7 @@
 """Updates the entries that name pods when the kernel shows that one has come or gone. It asks no API server.
 
 No rate limit applies, because a pod opens its first connections a fraction of a second after it has got its link.
+A run delays only the entries of the module that it is just writing.
 """
 
 from __future__ import annotations
@@ -12,24 +13,22 @@ import math
 import os
 import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 # An update imports these late, but the first pod must not wait for that.
 from ...felix.floating_ips import companion  # noqa: F401  pylint: disable=unused-import
 from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.repetition import renew_limit
 from ...pods.events import PodEvents
 from ...pods.local import LocalPod, PodReader
 from ...pods.records import read_pod_record
 from ...runtime_files import PODS_STATUS, runtime_path, write_runtime_file
 from ..last_applied import Configuration
-from ..lock import lock_time, locked
-from ..pod_entries import is_outdated, needs_follower, pod_configurations
+from ..lock import LockedError, lock_time
+from ..pod_entries import POD_MODULES, is_outdated, names_pods
+from .kept_module import KeptModule
 from .loop import Loop
-from .resources import Objects
 from .schedule import RETRY_SECONDS
-from .systemd import notify
 
 #: No event shows that a pod gets its address or its first process. So unless the cache of the CNI tells, the pods are
 #: read again after each event, with growing pauses. In seconds: the shortest pause, and how long this goes on.
@@ -46,30 +45,28 @@ _READING = "pods"
 class PodSource:
     """Implements :class:`EventSource`."""
 
-    def __init__(self, loop: Loop, objects_of: Callable[[Configuration], Objects | None],
-                 after_event: Callable[[], None]) -> None:
-        """``objects_of``: returns the objects of a module's rules; None for those of its cluster file.
-
-        ``after_event``: is called when the links or the rules of the node may have changed.
-        """
-        self._loop, self._objects_of, self._after_event = loop, objects_of, after_event
+    def __init__(self, loop: Loop, modules: Sequence[KeptModule], after_event: Callable[[], None]) -> None:
+        """``after_event``: is called when the links or the rules of the node may have changed."""
+        self._loop, self._after_event = loop, after_event
+        self._modules = [module for module in modules if module.name in POD_MODULES]
         self._reader = PodReader()
-        #: Whether rules must follow pods, as far as the last step knows.
-        self.has_entries = True
-        self._configurations: Sequence[Configuration] = ()
-        self._lock_time = -1
-        #: The configuration and the record after each module's last update. While both stay, so do its rules.
-        self._left: dict[str, tuple[Configuration, Mapping[str, Any]]] = {}
-        self._errors: dict[str, str] | None = None
-        self._next_read = self._next_collection = 0.0
-        #: When a quick read must be followed by a complete one.
-        self._next_complete_read = math.inf
+        #: The modules that are compared with the pods as soon as their lock is free.
+        self._waiting: Sequence[KeptModule] = ()
+        #: The ``lock_time`` and the pods that this step has read. A later run can have written newer pods.
+        self._pods: tuple[int, Sequence[LocalPod]] | None = None
+        #: The configuration and the pods of each module whose record could not be written after its last update.
+        self._unrecorded: dict[str, tuple[Configuration, Sequence[LocalPod]]] = {}
+        self._lock_time, self._follows_pods, self._reading_error = -1, False, ""
+        self._shown_errors: dict[str, str] | None = None
+        self._next_read = self._next_collection = self._next_attempt = 0.0
+        #: When a quick read must be followed by a complete one, and whether the next read may be quick.
+        self._next_complete_read, self._is_quick = math.inf, False
         # The thread sets these.
         self._has_event = self._watches_cache = False
         self._event_time = -math.inf
 
     def start(self) -> None:
-        """Subscribe to the events. Then update all entries, so that the first pod finds the code loaded."""
+        """Subscribe to the events. Then update the entries whose pods have changed until now."""
         try:
             events = PodEvents()
         except OSError as error:
@@ -86,27 +83,25 @@ class PodSource:
                 self._loop.changed.notify_all()
 
     def seconds_until_due(self) -> float:
-        """Return the time until the pods must be read."""
+        """Return the time until the pods must be read, or until a lock is tried again."""
+        return min(self._seconds_until_read(), self._next_attempt - time.monotonic() if self._waiting else math.inf)
+
+    def _seconds_until_read(self) -> float:
         return 0 if self._has_event else min(self._next_read, self._next_complete_read) - time.monotonic()
 
     def step(self) -> None:
         """Read the pods if an event, a pause or another run calls for it, and update the rules that have others."""
-        has_other_run = self._lock_time != lock_time(self._loop.state_dir)
-        if has_other_run or self.seconds_until_due() <= 0:
-            try:
-                errors = self._follow(has_other_run)
-            except NetfilterError as error:
-                self._lock_time, errors = -1, {_READING: str(error)}
-            if _READING in errors and errors != self._errors:
-                self._loop.log(f"the entries do not follow their pods: {errors[_READING]}")
-            self._next_read = time.monotonic() + (RETRY_SECONDS if errors else self._pause())
-            if errors != self._errors:
-                self._errors = errors
-                write_runtime_file(PODS_STATUS, {"errors": errors})
-            self._after_event()
-            if self._configurations:
+        last_run, self._lock_time = self._lock_time, lock_time(self._loop.state_dir)
+        is_due = self._lock_time != last_run or self._seconds_until_read() <= 0
+        if is_due:
+            self._begin_read()
+        if waiting := self._modules if is_due else self._waiting:
+            self._follow(waiting)
+            if is_due or len(self._waiting) < len(waiting):
+                self._next_read = time.monotonic() + (RETRY_SECONDS if self._reading_error else self._pause())
+                self._after_event()
                 self._collect_garbage()
-        self._show_life()
+        self._show_status()
 
     def stop(self) -> None:
         """Remove the status."""
@@ -120,67 +115,71 @@ class PodSource:
 
     def _pause(self) -> float:
         age = time.monotonic() - self._event_time
-        if not self._configurations or age > _STARTING_TIME or self._relies_on_cache():
+        if not self._follows_pods or age > _STARTING_TIME or self._relies_on_cache():
             return _IDLE_PERIOD
         return max(_SHORTEST_PAUSE, age * _PAUSE_PART)
 
     def _relies_on_cache(self) -> bool:
         return self._watches_cache and self._reader.has_all_in_cache
 
-    def _show_life(self) -> None:
-        try:
-            os.utime(runtime_path(PODS_STATUS))
-        except OSError:
+    def _show_status(self) -> None:
+        """Write the errors, or only show that the program is alive."""
+        errors = {name: error for name, error in self._loop.errors.items() if name in POD_MODULES}
+        if self._reading_error:
+            errors[_READING] = self._reading_error
+        if errors == self._shown_errors:
             # The service for pods removes the file when it leaves them to the follower of the cluster.
-            if self._errors is not None:
-                write_runtime_file(PODS_STATUS, {"errors": self._errors})
+            with suppress(OSError):
+                os.utime(runtime_path(PODS_STATUS))
+                return
+        self._shown_errors = errors
+        write_runtime_file(PODS_STATUS, {"errors": errors})
 
-    def _while_waiting(self) -> None:
-        self._show_life()
-        notify("WATCHDOG=1")
-        self._loop.give_up_if_stopped()
+    def _begin_read(self) -> None:
+        now = time.monotonic()
+        self._is_quick = self._has_event and self._relies_on_cache() and now < self._next_complete_read
+        self._next_complete_read = min(self._next_complete_read, now + _AFTER_QUICK_READ)
+        if not self._is_quick:
+            self._next_complete_read = math.inf
+        self._has_event = self._follows_pods = False
 
     def _read_pods(self) -> Sequence[LocalPod]:
-        now = time.monotonic()
-        is_quick = self._has_event and self._relies_on_cache() and now < self._next_complete_read
-        self._has_event = False
-        self._next_complete_read = min(self._next_complete_read, now + _AFTER_QUICK_READ) if is_quick else math.inf
-        return self._reader.read(is_quick) if self._configurations else ()
+        present_time = lock_time(self._loop.state_dir)
+        if self._pods is None or self._pods[0] != present_time:
+            self._pods = present_time, self._reader.read(self._is_quick)
+        return self._pods[1]
 
-    def _read_configurations(self) -> None:
-        state_dir = self._loop.state_dir
-        self._lock_time = lock_time(state_dir)
-        self._configurations, self.has_entries = pod_configurations(state_dir), needs_follower(state_dir)
+    def _follow(self, modules: Sequence[KeptModule]) -> None:
+        """Update those of these modules whose lock is free. The others wait."""
+        waiting, reading_error = [], ""
+        for module in modules:
+            try:
+                with module.locked():
+                    self._update_if_outdated(module)
+            except LockedError:
+                waiting.append(module)
+            except NetfilterError as error:
+                reading_error = str(error)
+        if reading_error not in ("", self._reading_error):
+            self._loop.log(f"the entries do not follow their pods: {reading_error}")
+        self._waiting, self._reading_error, self._pods, self._is_quick = waiting, reading_error, None, False
+        self._next_attempt = time.monotonic() + _SHORTEST_PAUSE
 
-    def _follow(self, has_other_run: bool) -> dict[str, str]:
-        """Return the error of each module whose update has failed. Raises ``NetfilterError``."""
-        state_dir, is_first = self._loop.state_dir, self._errors is None
-        is_removed = state_dir.is_empty()
-        if is_removed:
-            self._configurations, self.has_entries, self._lock_time = (), False, 0
+    def _update_if_outdated(self, module: KeptModule) -> None:
+        """Needs the module's lock. Raises ``NetfilterError`` if the pods cannot be read."""
+        name, configuration = module.name, module.configuration
+        unrecorded_configuration, unrecorded_pods = self._unrecorded.get(name, (None, ()))
+        if configuration is None:
+            return
+        is_unrecorded = unrecorded_configuration == configuration
+        if not (is_unrecorded or names_pods(configuration) or read_pod_record(name)):
+            return
+        self._follows_pods = True
         pods = self._read_pods()
-        is_current = not (has_other_run or any(is_outdated(stored.module, pods) for stored in self._configurations))
-        if is_current or is_removed:
-            return {}
-        with locked(state_dir, None, while_waiting=self._while_waiting):
-            if self._lock_time != lock_time(state_dir):
-                self._read_configurations()
-                pods = self._read_pods()
-            errors = {configuration.module: self._update(configuration, pods) for configuration in self._configurations
-                      if is_first or is_outdated(configuration.module, pods)}
-        return {module: error for module, error in errors.items() if error}
-
-    def _update(self, configuration: Configuration, pods: Sequence[LocalPod]) -> str:
-        """Return the error if the update has failed."""
-        renew_limit()
-        module, objects = configuration.module, self._objects_of(configuration)
-        before = read_pod_record(module)
-        is_as_left = self._left.pop(module, None) == (configuration, before)
-        error = self._loop.update(configuration, objects, not is_as_left, pods)[1]
-        if error and is_as_left:
-            # Another program may have flushed the rules.
-            error = self._loop.update(configuration, objects, True, pods)[1]
-        self._loop.report(module, error)
-        if not error:
-            self._left[module] = configuration, read_pod_record(module)
-        return error
+        has_other_pods = pods != unrecorded_pods if is_unrecorded else is_outdated(name, pods)
+        if not has_other_pods or module.update(pods):
+            return
+        if is_outdated(name, pods):
+            self._unrecorded[name] = configuration, pods
+        else:
+            self._unrecorded.pop(name, None)

@@ -43,7 +43,9 @@ from ..commit_confirm import guard
 from ..healing.confirmed_places import keep_places, read_places
 from ..last_applied import Configuration
 from ..modules import MODULES
+from ..pod_entries import POD_MODULES
 from .health_checks import Answers, answers_for
+from .quick_nft import QuickNft
 from .resources import Objects, follows_cluster, kinds_of
 
 KUBE_PROXY = "kube_nat_chains"
@@ -118,6 +120,8 @@ class ModuleUpdater:
         assumed = None if compare else known
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
+        if self._module in POD_MODULES:
+            context.node.new_nft = QuickNft
         if pods is not None:
             context.node.facts[LOCAL_PODS.key], context.giving_way = pods, GivingWay.AFTER_RULES
         self._keep_places(context)
@@ -125,7 +129,7 @@ class ModuleUpdater:
         if context.node is known:
             context.counts_flows_first = False
             context.cleaned_flows = self._cleaned_flows if epoch == self._cleaned_in else ()
-        else:
+        elif module.tables:
             context.read_ahead()
         done = run(context, partial(self._build, options, needed, context),
                    partial(guard.check_no_rollback, self._state_dir))

@@ -1,0 +1,67 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Restores a module's part of the table ``nodenet`` as soon as another program has removed or changed anything in it.
+
+Until then, ports are open or clients reach another pod, so this cannot wait for healing.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+
+from ...netfilter.errors import NetfilterError
+from ..lock import LockedError
+from .kept_module import KeptModule
+from .loop import Loop
+
+#: Seconds between two looks, and before the next attempt after an error.
+_PERIOD, _RETRY_SECONDS = 0.25, 2.0
+
+
+class TableWatch:
+    """Implements :class:`EventSource`, for one module."""
+
+    def __init__(self, loop: Loop, module: KeptModule) -> None:
+        self._loop, self._module, self._part = loop, module, loop.left_parts[module.name]
+        self._next_look = -math.inf
+
+    def start(self) -> None:
+        """Bring the rules up to date. The first flush then finds the code and the cluster file loaded."""
+        self.step()
+
+    def stop(self) -> None:
+        """Do nothing."""
+
+    def seconds_until_due(self) -> float:
+        """Return the time until the next look."""
+        return self._next_look - time.monotonic() if self._module.configuration else math.inf
+
+    def step(self) -> None:
+        """Restore the rules if they are not those that the last update has left."""
+        if time.monotonic() < self._next_look:
+            return
+        try:
+            error = self._look()
+        except LockedError:
+            error = ""
+        except (NetfilterError, OSError) as problem:
+            error = f"NOT watched: {problem}"
+            self._loop.report(self._module.name, error)
+        # All modules look at the same moments, so that the program wakes up only once for them.
+        self._next_look = (time.monotonic() + (_RETRY_SECONDS if error else 0)) // _PERIOD * _PERIOD + _PERIOD
+
+    def _look(self) -> str:
+        """Return the error of the update, if one was needed and has failed."""
+        if not (self._module.may_have_other_configuration() or self._is_unverified() or self._is_damaged()):
+            return ""
+        with self._module.locked():
+            is_damaged = self._is_damaged()
+            return self._module.update(is_damaged=is_damaged) if is_damaged or self._is_unverified() else ""
+
+    def _is_unverified(self) -> bool:
+        return self._module.configuration is not None and not (self._module.is_applied() and self._part.is_verified)
+
+    def _is_damaged(self) -> bool:
+        return self._module.is_applied() and self._part.is_changed()
