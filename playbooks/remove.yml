@@ -1,6 +1,6 @@
 ---
 # Removes what the collection created on the nodes: rules, sets, systemd units, the node agent and its saved data.
-# Calico's rules are removed only if their list or node_calico_nat: true is set. Packages, the current values of the
+# It removes each module that a node has stored, also without its variables. Packages, the current values of the
 # sysctls of the role prerequisites, and rules of other programs do not change. Without kube-proxy, Services stop
 # working on the nodes. rollback.yml cannot undo a removal. Changes no node if it cannot read one, stops at the first
 # failure, and ends with a table of what happened on each node.

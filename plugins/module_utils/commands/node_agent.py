@@ -23,6 +23,7 @@ from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..agent.lock import locked
 from ..agent.opened_filter import note_closed
+from ..agent.pod_entries import names_pods, pod_configurations
 from ..option_table import OptionTable, option
 from ..reconcile.owner import SERVICE_MODULE
 from ..runtime_files import is_running
@@ -106,6 +107,7 @@ def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) 
     if not check_mode:
         with locked(state_dir, "module node_agent"):
             _check_no_guard(state_dir)
+            _check_no_pod_entries(state_dir)
             finish_confirmation(state_dir)
             remove_boot_unit(state_dir)
             runs.forget_runtime_files()
@@ -152,6 +154,16 @@ def _check_no_guard(state_dir: StateDir) -> None:
     if armed is not None:
         raise StateError(guard.guarded_by(state_dir, armed))
     guard.check_no_rollback(state_dir)
+
+
+def _check_no_pod_entries(state_dir: StateDir) -> None:
+    following: list[str] = []
+    # A damaged file can still be deleted.
+    with contextlib.suppress(StateError):
+        following = [stored.module for stored in pod_configurations(state_dir) if names_pods(stored)]
+    if following:
+        raise StateError(f"the entries of {' and '.join(following)} name pods. Without the node agent, their rules "
+                         "would go to the next pod with the same address. Remove these entries first")
 
 
 def is_installed(state_dir: StateDir, sha256: str) -> bool:

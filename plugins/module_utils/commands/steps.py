@@ -45,6 +45,7 @@ from .pod_service_step import POD_SERVICE, pod_service_result
 from .rule_modules import definition_of, mode_after
 from .run_module import ORIGINS, OpenResult, module_result, validated_run
 from .service_writer import is_kept_by_proxy, note_writer_change
+from .stored_parts import STORED_PARTS, stored_parts
 from .used_names import read_used_names, store_used_names
 
 _Step = Mapping[str, Any]
@@ -67,8 +68,8 @@ def main() -> None:
     gc.disable()
     steps, request, selection = module.params["steps"], module.params["outlook"], module.params["selection"]
     run = _StepsRun(steps, module.check_mode, module._diff)
-    if selection and _is_kept_by_proxy(steps, selection):
-        exit_with(module, lambda: {"changed": False, KEPT_BY_PROXY: True})
+    if selection and (answer := _other_selection(steps, selection)):
+        exit_with(module, lambda: {"changed": False, **answer})
     unmanaged = _unmanaged_warnings(module, steps, selection)
     remembering = _update_stored(steps)
     if module.params["writes"]:
@@ -120,11 +121,16 @@ def _update_stored(steps: Sequence[_Step]) -> list[str]:
     return remembering
 
 
-def _is_kept_by_proxy(steps: Sequence[_Step], selection: Mapping[str, Any]) -> bool:
-    # The steps report an invalid directory.
+def _other_selection(steps: Sequence[_Step], selection: Mapping[str, Any]) -> _Result:
+    """Return why the controller must choose the steps again; nothing if it need not."""
+    # The steps report an invalid directory, and files of a newer release.
     with suppress(NetfilterError):
-        return selection["asks_for_proxy"] and is_kept_by_proxy(steps, StateDir(selection["state_dir"]))
-    return False
+        state_dir = StateDir(selection["state_dir"])
+        if selection["asks_for_proxy"] and is_kept_by_proxy(steps, state_dir):
+            return {KEPT_BY_PROXY: True}
+        if selection["asks_for_stored"] and (stored := stored_parts(state_dir)):
+            return {STORED_PARTS: stored}
+    return {}
 
 
 def _unmanaged_warnings(module: AnsibleModule, steps: Sequence[_Step],

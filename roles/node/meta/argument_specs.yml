@@ -140,7 +140,7 @@ argument_specs:
           - The source addresses of the connections that pods open, as the option C(entries) of
             M(metal.nodenet.egress_nat) has them. The first entry that matches decides. Variables such as
             C(node_egress__billing) add entries after these, in the order of their names. To remove all, set an empty
-            list. The tag is C(calico_nat), but C(node_calico_nat) does not apply.
+            list. The tags are C(egress) and C(calico_nat), but C(node_calico_nat) does not apply.
         type: list
         elements: dict
       node_ingress: &node_ingress
@@ -148,7 +148,7 @@ argument_specs:
           - The clients that may connect to ports of the node or of a floating IP, as the option C(entries) of
             M(metal.nodenet.ingress_filter) has them. The first entry that matches decides. Variables such as
             C(node_ingress__mail) add entries after these, in the order of their names. To remove all, set an empty
-            list. The tag is C(calico_nat), but C(node_calico_nat) does not apply.
+            list. The tags are C(ingress) and C(calico_nat), but C(node_calico_nat) does not apply.
         type: list
         elements: dict
       node_pod_networks: &node_pod_networks
@@ -230,7 +230,7 @@ argument_specs:
       - Stops healing, then removes the rules, the node agent with its saved data, the systemd units, and the sysctl and
         module files. If the rules cannot be removed, healing starts again and nothing else is removed.
       - Installed packages and the current values of sysctls do not change.
-      - Removes units and files even if C(node_persistence) or C(node_prerequisites) is disabled.
+      - Removes all that the node has stored, also if its variables are deleted or its switch is C(false).
     author:
       - The metal.nodenet authors
     options:

@@ -16,7 +16,7 @@
     - nodenet
     - >-
       {{ ['always'] if 'always' not in ansible_skip_tags else ansible_run_tags | difference(ansible_skip_tags)
-         | intersect(['prerequisites', 'kube_nat', 'calico_nat', 'persistence']) }}
+         | intersect(['prerequisites', 'kube_nat', 'calico_nat', 'ingress', 'egress', 'persistence']) }}
 
 - name: Judge and write the changes
   tags: *tags

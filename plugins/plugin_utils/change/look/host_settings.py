@@ -77,6 +77,8 @@ class HostSettings(NamedTuple):
     reach: Sequence[Any] = ()
     #: Whether the node decides if kube-proxy keeps the Services, because no variable does.
     may_keep_proxy: bool = False
+    #: Whether a removal must still learn what the node has stored.
+    asks_for_stored: bool = False
     #: The modules that do not run, although no variable switches them off.
     without_input: Sequence[str] = ()
 

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.commands.stored_parts import STORED_PARTS
 from ....module_utils.reconcile.writer_change import KEPT_BY_PROXY
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
@@ -38,6 +39,10 @@ _Sent = Mapping[str, Mapping[str, Any]]
 
 class KeptByProxy(Exception):
     """The node has run no step, because kube-proxy keeps its Services. The steps must be read again without them."""
+
+
+class HasStoredParts(Exception):
+    """The node has run no step of a removal. The steps must be read again with the argument, what it has stored."""
 
 
 class Execution(NamedTuple):
@@ -85,7 +90,7 @@ class HostSteps:
         """Run steps, and correct their options by what the node has detected. Raises ``AnsibleError``.
 
         ``outlook``: returns the arguments of an outlook, given those of the modules. ``more``: other arguments of the
-        command. With ``selection``, this can raise ``KeptByProxy``.
+        command. With ``selection``, this can raise ``KeptByProxy`` and ``HasStoredParts``.
         """
         action = self._load(is_check)
         try:
@@ -102,6 +107,8 @@ class HostSteps:
             raise AnsibleActionFail(error_of(answer))
         if answer.get(KEPT_BY_PROXY):
             raise KeptByProxy
+        if answer.get(STORED_PARTS):
+            raise HasStoredParts(plain(answer[STORED_PARTS]))
         return Execution({step: _step_result(step, requests[step], answer) for step in steps
                           if step in answer["step_results"]}, answer)
 

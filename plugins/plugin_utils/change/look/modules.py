@@ -78,11 +78,11 @@ class NodeModules:
         return [harm for step, known in self.record.results.items() if step not in MODULE_ORDER
                 for harm in harms_in(known.result)]
 
-    def look(self, is_check: bool, asks_for_proxy: bool = False) -> None:
+    def look(self, is_check: bool, is_first: bool = False) -> None:
         """Put the result of each step into the record, and write nothing. Raises ``AnsibleError``.
 
         Without ``is_check``, a module that has nothing to change runs for real, and so records its input.
-        ``asks_for_proxy``: raise ``KeptByProxy`` instead, if the node shows that its Services are kube-proxy's.
+        ``is_first``: raise ``KeptByProxy`` or ``HasStoredParts`` instead, if the node needs other steps.
         """
         record, settings, start = self.record, self.settings, time.monotonic()
         steps = {step: self._for_look(step) for step in settings.steps if step != STOP_HEALING}
@@ -92,7 +92,7 @@ class NodeModules:
             "effects": self._effects_request(settings.modules), "exported_pods": own_exported_pods(settings)}
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request, noted_runs=request,
-            selection=self._selection_request(asks_for_proxy, has_saves), **for_real_run,
+            selection=self._selection_request(is_first, has_saves), **for_real_run,
             plain_names=self._names_request(has_saves))
         record.used_names = plain(fields["used_names"])
         self._keep_notes(plain(fields["noted_runs"]), request)
@@ -107,12 +107,13 @@ class NodeModules:
             results[module] = self._note_module(module, steps[module], results[module], module in fields["checked"])
         record.results = {step: StepResult(*plain(known)) for step, known in results.items()}
 
-    def _selection_request(self, asks_for_proxy: bool, has_saves: bool) -> dict[str, Any] | None:
+    def _selection_request(self, is_first: bool, has_saves: bool) -> dict[str, Any] | None:
         """Return what the node needs to answer for the modules that no variable switches on or off."""
         if has_saves:
             return None
-        return {"state_dir": self.settings.state_dir, "asks_for_proxy": asks_for_proxy,
-                "without_input": list(self.settings.without_input)}
+        settings = self.settings
+        return {"state_dir": settings.state_dir, "asks_for_proxy": is_first and settings.may_keep_proxy,
+                "asks_for_stored": is_first and settings.asks_for_stored, "without_input": list(settings.without_input)}
 
     def _names_request(self, has_saves: bool) -> dict[str, Any] | None:
         """Return the argument of ``read_used_names``."""

@@ -19,6 +19,7 @@ from typing import Any
 from ansible import context
 from ansible.errors import AnsibleActionFail
 
+from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.state_dir import DEFAULT_PATH
 from ...common.cluster.reduce import ReducedFile
 from ...common.node.rule_request import ModuleCluster, module_cluster
@@ -27,7 +28,7 @@ from ...common.run_store import once_per_run
 from ...common.runtime.private_names import task_of
 from ...common.runtime.templating import as_text
 from ...common.runtime.time_limit import NodeTimeout
-from ...common.selection.tags import CALICO_NAT, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES
+from ...common.selection.tags import CALICO_NAT, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES, WITH_RULES
 from ...common.terminal import show_warning
 from ...common.variables.access import NOT_THROUGH_PODS, wants_pod
 from ...common.variables.near_misses import refuse_near_misses
@@ -57,12 +58,14 @@ from ..report.outcome import plan_fails_on
 from ..write.commands import Reach
 from ..write.runs import controller_directory
 from .cluster import ClusterFacts, read_snapshot, reads_node_cluster
+from .filter_checks import refuse_blank_lists
 from .ipv6 import note_ipv6
 from .membership import is_left_out, with_export
 from .play_hosts import host_expectations
 from .protections import free_strategy, window_of_use
 from .request import NODE, RoleRequest
 from .steps import has_default_input, modules_without_input, read_steps, selected_modules
+from .stored_removal import StoredParts, cover_stored, stored_modules
 
 #: The switches with which the role ``node`` runs what another role stands for.
 _SWITCHES: Mapping[str, Mapping[str, Any]] = {
@@ -90,6 +93,8 @@ class HostEntry:
         self.is_left_out = False
         #: Whether the host has input for Services, and has left them to its kube-proxy.
         self.has_kept_proxy = False
+        #: In a removal: what the node has stored. Empty until it has answered.
+        self._stored: StoredParts = {}
 
     @cached_property
     def variables(self) -> Variables:
@@ -119,7 +124,7 @@ class HostEntry:
     @property
     def has_rules(self) -> bool:
         """Whether these parts can write rules. Only then does a use make or enforce a plan."""
-        return not self.request.removes and not {KUBE_NAT, CALICO_NAT}.isdisjoint(self.parts)
+        return not self.request.removes and not WITH_RULES.isdisjoint(self.parts)
 
     @cached_property
     def is_pinned(self) -> bool:
@@ -159,7 +164,8 @@ class HostEntry:
     def modules(self) -> list[str]:
         """The modules that tags and variables select."""
         has_cluster = self._has_planned_cluster() or has_default_input(self._task, self.variables)
-        return selected_modules(self.variables, self.parts, self.request, has_cluster)
+        selected = selected_modules(self.variables, self.parts, self.request, has_cluster)
+        return sorted({*selected, *stored_modules(self._stored, self.parts)}, key=MODULE_ORDER.index)
 
     def _has_planned_cluster(self) -> bool:
         if not (self.is_pinned and resolve(self.given, "nodenet_planned_input")):
@@ -172,6 +178,11 @@ class HostEntry:
             show_warning(_KEPT_BY_PROXY)
         self.variables = self.variables.with_values({"node_kube_nat": False})
         self.has_kept_proxy = KUBE_PROXY in self.modules
+        del self.modules, self.window_settings
+
+    def remove_stored(self, stored: StoredParts) -> None:
+        """Continue a removal with all that the node has stored, whatever the variables say."""
+        self._stored = stored
         del self.modules, self.window_settings
 
     def _may_keep_proxy(self, steps: Mapping[str, Options]) -> bool:
@@ -219,6 +230,9 @@ class HostEntry:
         self._check(variables)
         gate = Gate.of(variables)
         steps = read_steps(self._task, variables, self.parts, self.request, gate, snapshot, self.modules)
+        cover_stored(steps, self._stored)
+        if reads_source:
+            refuse_blank_lists(variables, steps)
         if reads_source and self._gives_something(steps):
             modules = {module: steps[module] for module in self.modules}
             self.is_left_out = is_left_out(self._action, variables, modules)
@@ -228,8 +242,9 @@ class HostEntry:
             self._record.host, steps, self._clusters(steps), str(snapshot.get("source", "")),
             str(variables.read("node_state_dir") or DEFAULT_PATH), variables.is_on("node_takeover"), gate,
             HostExpectations(), window_settings, NodeTimeout(None, 0), server_of(self._action, variables),
-            self.request.removes, self.request.role == NODE and {KUBE_NAT, CALICO_NAT} <= {*self.parts},
-            self._use_of_node(), may_keep_proxy=self._may_keep_proxy(steps), without_input=self._without_input)
+            self.request.removes, self.request.role == NODE and WITH_RULES.issubset(self.parts),
+            self._use_of_node(), may_keep_proxy=self._may_keep_proxy(steps), without_input=self._without_input,
+            asks_for_stored=self.request.removes and self.request.role == NODE and not self._stored)
         self._warn_about_cluster(settings.export, is_checked=bool(snapshot))
         note_ipv6(steps, variables, (ClusterFacts.of(file).has_ipv6 for file in self._exports(settings)))
         return settings._replace(

@@ -18,6 +18,7 @@ from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleE
 from ansible.utils.display import Display
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.netfilter.nftables.own_table import FLOATING_IP_MODULE
 from ...common.cluster.selection import IGNORED_BY_FOLLOW
 from ...common.node.membership import NO_NODE
 from ...common.report.groups import ModuleResult
@@ -37,7 +38,7 @@ from ..journal.result import REMOVE, ROLE, written_modules
 from ..look.clearance import StoppedError, stop_unless_allowed
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostSettings
-from ..look.host_steps import HostSteps, KeptByProxy
+from ..look.host_steps import HasStoredParts, HostSteps, KeptByProxy
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError, NodePlan, compare_input, node_plan, refuse_obstacles, step_errors
 from ..look.system_changes import note_system_changes
@@ -52,6 +53,7 @@ from ..write.result import begin_result
 from ..write.runs import enter_run, log_directory
 from ..write.undo import roll_back_run
 from .entry import HostEntry
+from .filter_checks import refuse_unfiltered
 from .left_out import has_left_out, note_left_out
 from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
@@ -149,7 +151,9 @@ class HostLook:
             return self._look_with_settings(steps)
         except KeptByProxy:
             self._entry.leave_services_to_proxy()
-            return self._look_with_settings(steps)
+        except HasStoredParts as answer:
+            self._entry.remove_stored(*answer.args)
+        return self._look_with_settings(steps)
 
     def _look_with_settings(self, steps: HostSteps) -> dict[str, Any]:
         record = self.record
@@ -176,7 +180,7 @@ class HostLook:
         add_hosts(self._action, self._variables, settings)
         # Only a look tells whether a node is new.
         is_read_later = lacks_hosts and KUBE_PROXY not in settings.modules
-        installed, done = ({}, {}) if is_read_later else self._read_node(modules, settings.may_keep_proxy)
+        installed, done = ({}, {}) if is_read_later else self._read_node(modules, is_first=True)
         if not (lacks_hosts or waits_for_others(settings, self._variables)):
             return self._finish(modules, installed, done)
         self._waits = True
@@ -233,10 +237,10 @@ class HostLook:
         has_report = self._entry.has_rules and self._entry.modules if self._is_check else self.record.command
         return shown_as_skipped() if has_report else {"warnings": [f"{self._host}: {NO_NODE}"]}
 
-    def _read_node(self, modules: NodeModules, asks_for_proxy: bool = False) -> tuple[dict[str, Any], dict[str, Any]]:
+    def _read_node(self, modules: NodeModules, is_first: bool = False) -> tuple[dict[str, Any], dict[str, Any]]:
         """Fill the record. Return the results of the package manager's check and of ``_clear_the_way``."""
         is_check = self._is_check or modules.settings.is_removal
-        modules.look(is_check, asks_for_proxy)
+        modules.look(is_check, is_first)
         installed, done = note_system_changes(modules), {}
         if not self._is_check and (done := self._clear_the_way(modules)):
             modules.look(is_check)
@@ -289,6 +293,9 @@ class HostLook:
 
     def _check_protections(self, modules: NodeModules) -> None:
         """Raise ``ValueError`` if the changes cannot get what the variables demand. A check fails like its write."""
+        if FLOATING_IP_MODULE in self.record.work and modules.results()[FLOATING_IP_MODULE].get("changed"):
+            refuse_unfiltered(self._entry.variables, modules.settings.steps,
+                              (self.record.outlook or {}).get("addresses"))
         is_last_word = not self._is_check or (context.CLIARGS.get("check") and not self._request.is_first_play)
         if not (is_last_word and self._changes_traffic(modules)) or self._request.removes:
             return

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from ...common.runtime.private_names import inherited_tags
-from ...common.selection.tags import CALICO_NAT, KUBE_NAT, PARTS
+from ...common.selection.tags import CALICO_NAT, KUBE_NAT, parts_of_role, tags_of_part
 from ...common.variables.settings import Variables
 
 REQUEST, NODE = "fleet_request", "node"
@@ -45,13 +45,13 @@ class RoleRequest(NamedTuple):
     def selected_parts(self, task: Any, variables: Variables) -> list[str]:
         """Return the parts that Ansible would run if each were a task with its tag, in the place of this task."""
         only, skipped = (set(variables.get(f"ansible_{name}_tags") or ()) for name in ("run", "skip"))
-        parts = list(PARTS) if self.role == NODE else [self.role]
+        parts = parts_of_role(self.role)
         if only <= {"all"} and not skipped:
             return parts
         selected = []
         for part in parts:
             tagged = task.copy()
-            tagged.tags = [*inherited_tags(task), "nodenet", part]
+            tagged.tags = [*inherited_tags(task), *tags_of_part(part)]
             if tagged.evaluate_tags(only or {"all"}, skipped, all_vars=variables.raw):
                 selected.append(part)
         return selected

@@ -14,12 +14,12 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, read_blanks
 from ....module_utils.commands.pod_service_step import POD_SERVICE
 from ....module_utils.commands.rule_modules import mode_after
-from ....module_utils.netfilter.nftables.own_table import OWN_LISTS, PREFIXES
+from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE, INGRESS_MODULE, OWN_LISTS, PREFIXES
 from ....module_utils.state_dir import DEFAULT_PATH
 from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.role_arguments import file_removal_arguments, persist_arguments, prepare_arguments
 from ...common.runtime.inner_action import module_defaults
-from ...common.selection.tags import CALICO_NAT, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES
+from ...common.selection.tags import CALICO_NAT, EGRESS_TAG, INGRESS_TAG, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES
 from ...common.variables.settings import (
     CALICO_MODULES,
     KUBE_PROXY,
@@ -37,6 +37,12 @@ from .request import NODE, RoleRequest
 
 _GROUP = "group/metal.nodenet.nodenet"
 _OF_PERSISTENCE = {"state_dir": "node_state_dir"}
+_OWN_PARTS = {KUBE_PROXY: KUBE_NAT, INGRESS_MODULE: INGRESS_TAG, EGRESS_MODULE: EGRESS_TAG}
+
+
+def part_of(module: str) -> str:
+    """Return the part of the role that runs a module."""
+    return _OWN_PARTS.get(module, CALICO_NAT)
 
 
 def selected_modules(variables: Variables, parts: Collection[str], request: RoleRequest,
@@ -45,8 +51,8 @@ def selected_modules(variables: Variables, parts: Collection[str], request: Role
     # A removal needs no input, and also takes the ingress and egress entries whose variable is already deleted.
     is_removal = request.role == NODE and (request.removes or variables.read("node_state") == "absent")
     modules = _in_parts(audited_modules(variables, has_calico=False, has_cluster=has_cluster or is_removal), parts)
-    if is_removal and CALICO_NAT in parts:
-        modules = sorted({*modules, *OWN_LISTS}, key=MODULE_ORDER.index)
+    if is_removal:
+        modules = sorted({*modules, *_in_parts(OWN_LISTS, parts)}, key=MODULE_ORDER.index)
     # Saved files do not contain the node's addresses.
     if "calico_host_ips" in modules and variables.read("calico_nat_saves") and not is_given(
             "calico_nat_host_ips_addresses", variables):
@@ -61,7 +67,7 @@ def modules_without_input(variables: Variables, parts: Collection[str], selected
 
 
 def _in_parts(modules: Iterable[str], parts: Collection[str]) -> list[str]:
-    return [module for module in modules if (KUBE_NAT if module == KUBE_PROXY else CALICO_NAT) in parts]
+    return [module for module in modules if part_of(module) in parts]
 
 
 def has_default_input(task: Any, variables: Variables) -> bool:

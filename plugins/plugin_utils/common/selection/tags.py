@@ -19,11 +19,22 @@ import yaml
 from ..files import COLLECTION
 
 ALWAYS = "always"
-#: The parts of the role ``node``. Each is also a role, and a tag.
-PREREQUISITES, KUBE_NAT, CALICO_NAT, PERSISTENCE_ROLE = PARTS = (
-    "prerequisites", "kube_nat", "calico_nat", "persistence")
+#: The parts of the role ``node``. Each is a tag. The last two belong to the role ``calico_nat``; the others are roles.
+PREREQUISITES, KUBE_NAT, CALICO_NAT, PERSISTENCE_ROLE, INGRESS_TAG, EGRESS_TAG = PARTS = (
+    "prerequisites", "kube_nat", "calico_nat", "persistence", "ingress", "egress")
+WITH_RULES = frozenset({KUBE_NAT, CALICO_NAT, INGRESS_TAG, EGRESS_TAG})
 _SECTIONS = ("pre_tasks", "tasks", "post_tasks", "block", "rescue", "always")
 _TEMPLATE = re.compile(r"{{.*?}}", re.DOTALL)
+
+
+def tags_of_part(part: str) -> list[str]:
+    """Return the tags that select a part."""
+    return ["nodenet", CALICO_NAT, part] if part in (INGRESS_TAG, EGRESS_TAG) else ["nodenet", part]
+
+
+def parts_of_role(role: str) -> list[str]:
+    """Return the parts that a role runs."""
+    return [part for part in PARTS if role == "node" or role in tags_of_part(part)]
 
 
 class TagOptions(NamedTuple):
@@ -86,8 +97,8 @@ def _tasks(entries: Sequence[Mapping[str, Any]], inherited: frozenset[str], opti
 def _requested_tasks(name: str, request: Mapping[str, Any], tags: frozenset[str]) -> Iterator[TaggedTask]:
     """The first task of the role node applies the tags of its steps."""
     yield TaggedTask(name, tags | {ALWAYS})
-    for part in [request["role"]] if "role" in request else PARTS:
-        yield TaggedTask(f"Run the steps of {part}", tags | {"nodenet", part})
+    for part in parts_of_role(request.get("role", "node")):
+        yield TaggedTask(f"Run the steps of {part}", tags.union(tags_of_part(part)))
 
 
 def _included_tasks(arguments: Mapping[str, Any], tags: frozenset[str], options: TagOptions,

@@ -6,11 +6,14 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from typing import Any
+
+from ansible.errors import AnsibleError
 
 from ....module_utils.messages import first_names
 from .entry_lists import SEPARATOR
 from .host_variables import variables_by_host
-from .protections import PROTECTING
+from .protections import COMMON_NAME, PROTECTING, may_be_meant_for
 from .settings import Variables
 from .unknown_variables import describe_misspelled, misspelled, without_used
 
@@ -39,7 +42,20 @@ def _problems(variables: Variables, only: Collection[str] | None) -> Iterator[st
     for name, meant in without_used(dict(misspelled(variables.raw)), variables.raw).items():
         if only is not None and meant not in only:
             continue
-        if only is not None or meant.partition(SEPARATOR)[0] in PROTECTING:
+        if only is not None or _is_protection(name, meant, variables):
             yield f"{describe_misspelled(name, meant)} That variable protects the nodes, so correct or rename this one"
         elif variables.is_on("nodenet_strict"):
             yield f"{describe_misspelled(name, meant)} With nodenet_strict, you must correct or rename it"
+
+
+def _is_protection(name: str, meant: str, variables: Variables) -> bool:
+    base = meant.partition(SEPARATOR)[0]
+    return may_be_meant_for(meant, _value(name, variables)) if base == COMMON_NAME else base in PROTECTING
+
+
+def _value(name: str, variables: Variables) -> Any:
+    """Return the value of a variable, with its templates if they cannot be evaluated."""
+    try:
+        return variables.get(name)
+    except AnsibleError:
+        return variables.raw[name]

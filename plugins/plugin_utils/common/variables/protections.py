@@ -5,17 +5,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import accumulate, chain, repeat
 from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import BOOLEANS_FALSE
 from ansible.utils.helpers import pct_to_int
 
-from .entry_lists import SEPARATOR
+from ....module_utils.commands.arguments import ARGUMENTS
+from .entry_lists import ENTRY_LISTS, SEPARATOR
 from .variable_table import VARIABLES, Pin
 
 PROTECTING = frozenset(name for name, variable in VARIABLES.items() if variable.protects)
+#: Other software has many variables that begin like this one, such as ``node_ingress_class``.
+COMMON_NAME = "node_ingress"
+
+
+def may_be_meant_for(name: str, value: Any) -> bool:
+    """Return whether a misspelled variable with this value can be the protection ``name``."""
+    if name.partition(SEPARATOR)[0] != COMMON_NAME:
+        return True
+    if isinstance(value, str):
+        # The command line gives a list as text.
+        return "allow" in value and "ports" in value
+    module, option = ENTRY_LISTS[COMMON_NAME]
+    keys = ARGUMENTS[module]["argument_spec"][option]["options"].keys()
+    entries = value if isinstance(value, (list, tuple)) else [value]
+    return any("allow" in entry or ("ports" in entry and entry.keys() <= keys)
+               for entry in entries if isinstance(entry, Mapping))
 
 
 def would_protect(name: str, value: Any, current: Any) -> bool:

@@ -18,7 +18,7 @@ from ..files import COLLECTION
 from ..terminal import show_warning
 from .entry_lists import SEPARATOR, WITH_SUFFIX, is_part
 from .host_variables import PREFIXES
-from .protections import PROTECTING
+from .protections import COMMON_NAME, PROTECTING, may_be_meant_for
 from .settings import CALICO_MODULES, prefix_of, role_variables
 from .used_variables import used_by_plays, used_by_variables
 from .variable_table import PLAYBOOK_VARIABLES
@@ -26,7 +26,7 @@ from .variable_table import PLAYBOOK_VARIABLES
 _ROLES = COLLECTION / "roles"
 #: Prefixes that only this collection uses. Other roles may use the remaining ones, so their names must be more similar.
 _OWN = ("nodenet_", "kube_nat_", "calico_nat_")
-_OWN_SIMILARITY, _SIMILARITY = 0.7, 0.82
+_OWN_SIMILARITY, _SIMILARITY, _WHOLE_SIMILARITY = 0.7, 0.82, 0.9
 #: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
 _INTERNAL = {"nodenet_inventory_cluster", "nodenet_results_dir", "nodenet_results_only", "nodenet_review_plan",
              "nodenet_write_run", "nodenet_write_hosts"}
@@ -99,7 +99,8 @@ def warn_about_unknown(values: Mapping[str, Any]) -> None:
     for name in sorted(_REPLACED.intersection(values)):
         show_warning(f"{name} no longer exists, because a run refuses losses by their cause. Remove it")
     for name, meant in without_used(dict(misspelled(values)), values).items():
-        consequence = " Such a name stops a review or a write" if meant in PROTECTING else ""
+        stops = meant in PROTECTING and may_be_meant_for(meant, values[name])
+        consequence = " Such a name stops a review or a write" if stops else ""
         show_warning(describe_misspelled(name, meant) + consequence)
 
 
@@ -113,7 +114,18 @@ def _meant(name: str) -> str:
         meant = base if base in _PUBLIC else _meant(base)
         if meant:
             return meant + SEPARATOR + suffix if meant in WITH_SUFFIX else meant
-    return _MISTAKEN.get(name) or _with_other_prefix(name) or _with_other_ending(name) or _with_separator(name)
+    return (_MISTAKEN.get(name) or _with_other_prefix(name) or _with_other_ending(name) or _with_separator(name)
+            or _like_ingress(name))
+
+
+def _like_ingress(name: str) -> str:
+    """Return ``node_ingress`` for a name with a mistake in its first two words, with any suffix."""
+    words = re.split("[_-]+", re.sub(f"^({'|'.join(_OWN)})", "node_", name.lower()))
+    for count in (1, 2):
+        start, letters = "".join(words[:count]), COMMON_NAME.replace("_", "")
+        if abs(len(start) - len(letters)) <= 2 and SequenceMatcher(None, start, letters).ratio() >= _WHOLE_SIMILARITY:
+            return SEPARATOR.join(filter(None, [COMMON_NAME, "_".join(words[count:])]))
+    return ""
 
 
 def _with_other_ending(name: str) -> str:

@@ -14,7 +14,7 @@ from ansible.errors import AnsibleError
 from ....module_utils.messages import first_names
 from ..terminal import show_warning
 from .host_variables import variables_by_host
-from .protections import would_protect
+from .protections import may_be_meant_for, would_protect
 from .settings import Variables
 from .site import is_our_playbook, site_directories
 from .unknown_variables import is_public, misspelled, without_used
@@ -66,7 +66,8 @@ def _find_unloaded(variables: Variables, loader: Any) -> list[Unloaded]:
             meant = dict(misspelled([name])).get(name, name)
             # An extra variable would win anyway.
             if meant not in variables.extra and file.values[name] != of_host.raw.get(name):
-                is_protection = would_protect(meant, file.values[name], of_host.raw.get(meant))
+                is_protection = would_protect(meant, file.values[name], of_host.raw.get(meant)) and (
+                    name == meant or may_be_meant_for(meant, file.values[name]))
                 unloaded[Unloaded(file.path, name, is_protection)] = None
     return list(unloaded)
 

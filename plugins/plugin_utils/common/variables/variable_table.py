@@ -293,7 +293,7 @@ VARIABLES: dict[str, PlaybookVariable] = {
     "node_accept": _setting("list", "plan apply remove", {}, protects=False, harmless=_ACCEPTS_SHOWN),
     **{name: PlaybookVariable(kind, "", per_host=True, protects=True) for name, kind in (
         ("node_guard", "str"), ("kube_nat_guard", "str"), ("calico_nat_guard", "str"), ("node_expect_plans", "dict"),
-        ("kube_nat_expect_plan", "str"), ("calico_nat_expect_plans", "dict"))},
+        ("kube_nat_expect_plan", "str"), ("calico_nat_expect_plans", "dict"), ("node_ingress", "list"))},
     "node_name": PlaybookVariable("str", "verify", {
         "verify": "the name of a host in the cluster. If no Node has that name, its name in the inventory or an "
                   "address selects the Node"}, computed_default="its host name in lower case", per_host=True,

@@ -53,6 +53,17 @@ def test_an_entry_is_written_audited_opened_and_undone_without_an_export(site, t
     assert site.reached() == ""
 
 
+def test_tags_do_not_publish_a_floating_ip_without_its_filter(site, tmp_path):
+    fleet = site.fleet(tmp_path, node_egress=[], node_ingress=[CLOSED])
+    fleet.run("site.yml", "--skip-tags=ingress").failed("leave out their entries in node_ingress")
+    assert site.holders() == []
+    fleet.run("site.yml", "--tags=ingress").ok()
+    assert site.holders() == [] and "chain ingress" in site.nodes[1].exec("nft", "list", "ruleset")
+    fleet.run("site.yml", "--tags=calico_nat").ok()
+    assert site.holders() and site.reached() == ""
+    fleet.run("site.yml", "--skip-tags=ingress").ok()
+
+
 def test_explain_names_the_entry(site, tmp_path):
     fleet = site.fleet(tmp_path, node_egress=[], node_ingress=[CLOSED], node_cluster="cluster.json",
                        node_kube_nat=False)

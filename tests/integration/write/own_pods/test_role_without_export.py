@@ -114,6 +114,10 @@ def test_the_audit_reports_a_killed_service_and_a_run_starts_it_again(site, tmp_
     assert "the service that follows the pods does not run" in fleet.playbook("verify").flat
     assert "unit nodenet-pods.service" in fleet.run("site.yml", "--check").ok().flat and followers(site) == [1, 0]
     assert fleet.run("site.yml").ok().changed() and followers(site) == [1, 1]
-    fleet.playbook("remove", nodenet_accept=["*"]).ok()
+    # The variables of the entries are gone.
+    off = {"node_calico_nat": False, "calico_nat_floating_ip_mappings": None, "node_egress": None}
+    fleet.playbook("remove", node_refuse=["losses"], **off).failed(FLOATING_IP)
+    assert followers(site) == [1, 1] and site.holders()
+    fleet.playbook("remove", nodenet_accept=["*"], **off).ok()
     wait_until(lambda: followers(site) == [0, 0], "the service has ended", 30)
     assert site.holders() == [] and site.source_of("billing/invoice-a") == "192.0.2.12"

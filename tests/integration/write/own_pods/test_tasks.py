@@ -79,6 +79,10 @@ def test_a_missing_service_is_a_change_that_a_write_makes(site, agent):
     assert not agent.node.module(check=True, **options)["changed"]
 
 
+def test_the_agent_stays_while_entries_name_pods(agent):
+    assert "name pods" in agent.install(state="absent")["msg"] and agent.folder.exists()
+
+
 @pytest.mark.slow
 @pytest.mark.ci
 def test_a_stranger_gets_nothing_after_a_reboot(site, agent):
