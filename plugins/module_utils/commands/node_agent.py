@@ -157,11 +157,7 @@ def _check_no_guard(state_dir: StateDir) -> None:
 
 
 def _check_no_pod_entries(state_dir: StateDir) -> None:
-    following: list[str] = []
-    # A damaged file can still be deleted.
-    with contextlib.suppress(StateError):
-        following = [stored.module for stored in pod_configurations(state_dir) if names_pods(stored)]
-    if following:
+    if following := [stored.module for stored in pod_configurations(state_dir) if names_pods(stored)]:
         raise StateError(f"the entries of {' and '.join(following)} name pods. Without the node agent, their rules "
                          "would go to the next pod with the same address. Remove these entries first")
 

@@ -78,8 +78,7 @@ def main() -> None:
     else:
         run.look(steps)
         run.find_cut_bridges(steps)
-    # The step has started the service, or leaves that to the write.
-    if not (module.check_mode or run.checked or run.results.get(POD_SERVICE, {}).get("changed")):
+    if not (module.check_mode or run.checked):
         _follow_pods(steps, run.results)
     _note_pods(module.params["exported_pods"])
     run.warn(unmanaged)
@@ -148,6 +147,9 @@ def _unmanaged_warnings(module: AnsibleModule, steps: Sequence[_Step],
 
 def _follow_pods(steps: Sequence[_Step], results: Mapping[str, _Result]) -> None:
     """Start the service for the entries that a real run has written, or has found in place."""
+    # That step has started the service, or leaves this to the write.
+    if results.get(POD_SERVICE, {}).get("changed"):
+        return
     for step in (step for step in steps if step["module"] in PREFIXES and not step["options"].get("saves")):
         if not results.get(step["name"], _FAILED).get("failed"):
             follow_pods_if_needed(step["options"].get("state_dir") or DEFAULT_PATH,

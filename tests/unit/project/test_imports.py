@@ -18,6 +18,7 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
     f"module_utils/{path}.py" for path in (
         "commands/cli", "commands/rule_modules", "commands/run_module", "commands/steps", "agent/healing/heal",
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
+        "agent/follow/saved_objects", "agent/pod_unit", "commands/pod_service",
         "trace/evaluate/rule_set", "agent/session", "commands/outlook", "agent/commit_confirm/rollback",
         "agent/taken_over", "reconcile/lockout", "reconcile/reconcile", "commands/trials", "agent/pod_entries",
         "felix/iptables/jump_places", "agent/healing/places", "commands/service_writer",

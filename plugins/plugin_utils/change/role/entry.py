@@ -244,13 +244,17 @@ class HostEntry:
             HostExpectations(), window_settings, NodeTimeout(None, 0), server_of(self._action, variables),
             self.request.removes, self.request.role == NODE and WITH_RULES.issubset(self.parts),
             self._use_of_node(), may_keep_proxy=self._may_keep_proxy(steps), without_input=self._without_input,
-            asks_for_stored=self.request.removes and self.request.role == NODE and not self._stored)
+            asks_for_stored=self._asks_for_stored)
         self._warn_about_cluster(settings.export, is_checked=bool(snapshot))
         note_ipv6(steps, variables, (ClusterFacts.of(file).has_ipv6 for file in self._exports(settings)))
         return settings._replace(
             timeout=NodeTimeout.of(variables, ClusterFacts.of(settings.export).services, not self.is_check),
             expectations=host_expectations(self._action, variables, settings) if self.has_rules and settings.modules
             else HostExpectations())
+
+    @property
+    def _asks_for_stored(self) -> bool:
+        return self.request.removes and self.request.role == NODE and not self._stored
 
     @property
     def _without_input(self) -> list[str]:

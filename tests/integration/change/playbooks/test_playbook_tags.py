@@ -55,7 +55,7 @@ def test_no_playbook_succeeds_without_its_tasks(fleet, playbook):
 @pytest.mark.parametrize("command", [
     "apply --tags kube_nat", "apply --tags nodenet", "apply --skip-tags calico_nat", "apply --skip-tags persistence",
     "apply --skip-tags always", "apply --skip-tags tagged", "prepare --skip-tags prerequisites",
-    "follow --skip-tags follow", "remove --tags persistence"])
+    "follow --skip-tags follow", "apply --skip-tags ingress", "remove --tags persistence"])
 def test_a_part_of_a_playbook_is_refused(fleet, command):
     refused(fleet.playbook(*command.split()), f"metal.nodenet.{command.split()[0]} would ")
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")

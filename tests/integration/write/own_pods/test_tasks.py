@@ -79,6 +79,11 @@ def test_a_missing_service_is_a_change_that_a_write_makes(site, agent):
     assert not agent.node.module(check=True, **options)["changed"]
 
 
+def test_healing_starts_a_service_that_is_gone(agent):
+    agent.install()
+    assert "was started" in agent.ok("heal") and len(agent.node.pod_followers()) == 1
+
+
 def test_the_agent_stays_while_entries_name_pods(agent):
     assert "name pods" in agent.install(state="absent")["msg"] and agent.folder.exists()
 
