@@ -4,8 +4,13 @@
 """Keeps the neighbours informed about the addresses that the node announces.
 
 A router keeps the MAC that it has heard last. So the node repeats its claims for some seconds after each change, after
-each run, and after each claim of another machine. If two nodes hold an address for a while, the one that keeps it
-therefore has the last word. It also begins to answer as soon as a link returns, or the old holder has stopped.
+each run, and after a claim of another machine. It also begins to answer as soon as a link returns.
+
+If two machines hold an address for a while, the one that keeps it has the last word:
+
+- A node that gives up an address asks for the claims of the other one.
+- After a claim or a question of another machine, ``rivals.py`` finds out whether a second machine answers, and when it
+  stops. Until then, the node replies only to a few of its claims, so that two nodes do not keep each other busy.
 """
 
 from __future__ import annotations
@@ -13,25 +18,28 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.neighbour_discovery import ClaimListener
+from ...netfilter.kernel.neighbour_discovery import LinkAddress, NeighbourListener, Remark
 from ...netfilter.kernel.rtnetlink import link_condition
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.own_table import PREFIXES, announced_in
 from ...node_state.from_kernel import KernelState
-from ...node_state.parts.announcements import ANNOUNCEMENTS
+from ...node_state.parts.announcements import ANNOUNCEMENTS, NO_SOURCE
 from ...reconcile.announced_addresses import noted_addresses
 from ...reconcile.context import GivingWay
 from ...reconcile.own_table.announcements import AnnouncementPlan, repeat_announcements
 from ..lock import LockedError, lock_time, locked
 from .loop import Loop
+from .rivals import RivalWatch
 
 #: Seconds: for how long claims are repeated, the pause between them, and that between two while nothing happens.
 _REPEATING_TIME, _REPEATING_PAUSE, _IDLE_PAUSE = 5.0, 1.0, 60.0
 #: The pause before the next attempt to answer for a missing address is this part of the time since the last change.
 _RETRY_PART, _SHORTEST_RETRY, _LONGEST_RETRY = 0.25, 0.2, 30.0
+#: Seconds between two replies to a known second holder, and between two searches for one after mere questions.
+_RIVAL_PAUSE = 10.0
 #: The rules of a new pod come first.
 _LOOK_DELAY = 0.05
 
@@ -45,7 +53,11 @@ class AddressHolder:
         self._held: Mapping[str, tuple[str, bool, int]] = {}
         #: The addresses for which it should answer, and does not.
         self._missing: set[str] = set()
-        self._lock_time, self._listener = -1, threading.Thread(target=self._listen, daemon=True, name="claims")
+        #: Those of them for which another machine answers.
+        self._left_to_others: Sequence[LinkAddress] = ()
+        self._listener: NeighbourListener | None = None
+        self._rivals: RivalWatch | None = None
+        self._lock_time, self._last_reply = -1, -math.inf
         self._next_look = self._last_attempt = self._last_change = self._last_claim = self._repeats_until = -math.inf
 
     def start(self) -> None:
@@ -97,14 +109,30 @@ class AddressHolder:
             self._repeats_until = now + _REPEATING_TIME
         if held != self._held or missing - self._missing:
             self._last_change = now
-        if held and self._listener.ident is None:
-            self._listener.start()
         self._held, self._missing, self._next_look = held, missing, math.inf
         if missing:
             if now >= self._last_attempt + _SHORTEST_RETRY:
                 self._last_attempt = now
                 self._answer_again()
             self._next_look = now + min(max((now - self._last_change) * _RETRY_PART, _SHORTEST_RETRY), _LONGEST_RETRY)
+        if held or missing or self._rivals:
+            self._watch_neighbours([LinkAddress(address, link, links[link][0], source or NO_SOURCE)
+                                    for address, link, _is_complete, source in announcements])
+
+    def _watch_neighbours(self, held: Sequence[LinkAddress]) -> None:
+        taken = [place for place in self._left_to_others if place.address in self._missing]
+        self._rivals = self._rivals or RivalWatch(self._take_over)
+        self._rivals.keep_to([*held, *taken])
+        for place in taken:
+            self._rivals.suspect(place.address)
+        try:
+            if self._listener is None:
+                self._listener = NeighbourListener()
+                threading.Thread(target=self._listen, args=(self._listener, self._rivals), daemon=True,
+                                 name="claims").start()
+            self._listener.listen_for(self._missing.union(self._held))
+        except OSError as error:
+            self._loop.log(f"the claims of other machines cannot be heard: {error}")
 
     def _answer_again(self) -> None:
         """Announce what the rules have, unless another machine holds it. Healing logs why it cannot be announced."""
@@ -116,19 +144,43 @@ class AddressHolder:
                 plan.announce([])
         except LockedError:
             return
+        self._left_to_others = plan.left_to_others
         for place in plan.beginning:
             self._last_change = time.monotonic()
             self._loop.log(f"{place.address} is announced on {place.link} again")
 
-    def _listen(self) -> None:
-        try:
-            claims = ClaimListener()
-        except OSError as error:
-            self._loop.log(f"the claims of other machines cannot be heard: {error}")
-            return
+    def _listen(self, listener: NeighbourListener, rivals: RivalWatch) -> None:
         while True:
-            held = ((self._held.get(address), mac) for address, mac in claims.wait())
-            if any(link and link[0] != mac for link, mac in held):
-                with self._loop.changed:
-                    self._repeats_until = time.monotonic() + _REPEATING_TIME
-                    self._loop.changed.notify_all()
+            for remark, address, mac in listener.wait():
+                link = self._held.get(address)
+                if remark == Remark.REQUEST_FOR_CLAIM:
+                    self._take_over(address)
+                elif link and remark == Remark.QUESTION:
+                    rivals.suspect(address, _RIVAL_PAUSE)
+                elif link and link[0] != mac:
+                    self._reply(rivals.is_known(address, mac))
+                    rivals.suspect(address)
+
+    def _reply(self, is_to_known_rival: bool) -> None:
+        now = time.monotonic()
+        if not is_to_known_rival:
+            self._claim_for(_REPEATING_TIME)
+        elif now > self._last_reply + _RIVAL_PAUSE:
+            self._last_reply = now
+            self._claim_for(0)
+
+    def _take_over(self, address: str) -> None:
+        """Act on the news that another machine no longer answers for an address."""
+        if address in self._held:
+            self._claim_for(_REPEATING_TIME)
+        elif address in self._missing:
+            with self._loop.changed:
+                self._last_change = time.monotonic()
+                self.look_soon()
+                self._loop.changed.notify_all()
+
+    def _claim_for(self, seconds: float) -> None:
+        """Send claims for so long. With 0, send one, unless one has just been sent."""
+        with self._loop.changed:
+            self._repeats_until = max(self._repeats_until, time.monotonic() + seconds)
+            self._loop.changed.notify_all()

@@ -10,9 +10,10 @@ import select
 import socket
 import struct
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
-from itertools import chain, groupby
+from enum import Enum, auto
+from itertools import chain, groupby, starmap
 from typing import NamedTuple
 
 from ..errors import NetfilterError
@@ -23,7 +24,7 @@ _ARP = struct.Struct("!6sH6s4s6s4s")
 _ETHERNET_AND_IPV4, _REQUEST, _REPLY = bytes.fromhex("000108000604"), 1, 2
 #: Type, flags and target. The kernel computes the checksum.
 _DISCOVERY = struct.Struct("!B3xB3x16s")
-_SOLICITATION, _ADVERTISEMENT, _OVERRIDE = 135, 136, 0x20
+_SOLICITATION, _ADVERTISEMENT, _OVERRIDE, _SOLICITED = 135, 136, 0x20, 0x40
 #: The options with the MAC of the sender and of the target, each with its length.
 _SOURCE_MAC, _TARGET_MAC = b"\x01\x01", b"\x02\x01"
 _ALL_NODES, _SOLICITED_NODES = "ff02::1", socket.inet_pton(socket.AF_INET6, "ff02::1:ff00:0")[:13]
@@ -31,9 +32,11 @@ _ICMP6_FILTER = 1
 #: A packet can get lost, and Linux delays the answers of a proxy by up to 0.8 seconds.
 _ROUNDS, _ROUND_SECONDS, _BRIEF_SECONDS = 3, 0.3, 0.01
 _SO_ATTACH_FILTER = 26
-#: A filter that passes the ARP packets whose sender and target have the same address. All others wake nobody.
-_ONLY_GRATUITOUS = b"".join(struct.pack("HBBI", *instruction) for instruction in (
-    (0x20, 0, 0, 14), (0x07, 0, 0, 0), (0x20, 0, 0, 24), (0x1D, 0, 1, 0), (0x06, 0, 0, _ARP.size), (0x06, 0, 0, 0)))
+#: Classic BPF: load a word of the packet, compare it with a constant, and return so many bytes of the packet.
+_INSTRUCTION, _LOAD, _IF_EQUAL, _RETURN = struct.Struct("HBBI"), 0x20, 0x15, 0x06
+_SENDER_OFFSET, _TARGET_OFFSET = 14, 24
+#: The kernel limits the size of a filter. With more addresses, all ARP packets pass.
+_MOST_FILTERED = 100
 
 
 class LinkAddress(NamedTuple):
@@ -46,15 +49,38 @@ class LinkAddress(NamedTuple):
     source: str = ""
 
 
+class Remark(Enum):
+    """What a packet of another machine says about an address."""
+
+    #: The neighbours take the MAC of its sender.
+    CLAIM = auto()
+    #: Each machine that holds the address answers, and only the sender sees which.
+    QUESTION = auto()
+    #: The holder should tell the neighbours. See :func:`ask_for_claims`.
+    REQUEST_FOR_CLAIM = auto()
+
+
 def tell_neighbours(places: Sequence[LinkAddress]) -> None:
     """Make the neighbours replace the MAC that they have for addresses by the node's. Raises ``NetfilterError``."""
+    _broadcast(places, _claims)
+
+
+def ask_for_claims(places: Sequence[LinkAddress]) -> None:
+    """Ask the nodes that hold these addresses to tell the neighbours. Raises ``NetfilterError``.
+
+    The packets change no entry of a neighbour: a probe of RFC 5227, and an advertisement without a MAC.
+    """
+    _broadcast(places, _requests_for_claim)
+
+
+def _broadcast(places: Sequence[LinkAddress], packets_for: Callable[[LinkAddress], list[bytes]]) -> None:
     failure = ""
     # To close a packet socket takes several milliseconds.
     for (link, is_ipv6), same in groupby(sorted(places, key=_socket_key), _socket_key):
         own = list(same)
         try:
             with _open(link, is_ipv6) as sender:
-                for packet in chain.from_iterable(map(_claims, own)):
+                for packet in chain.from_iterable(map(packets_for, own)):
                     _send(sender, link, packet, _ALL_NODES)
         except OSError as error:
             failure = f"the neighbours on {link} were not told about {own[0].address}: {error}"
@@ -77,27 +103,64 @@ def _claims(place: LinkAddress) -> list[bytes]:
             _ARP.pack(_ETHERNET_AND_IPV4, _REPLY, mac, target, mac, target)]
 
 
-class ClaimListener:
-    """Hears on all links when a machine tells its neighbours about an address. Raises ``OSError``."""
+def _requests_for_claim(place: LinkAddress) -> list[bytes]:
+    if ":" in place.address:
+        return [_DISCOVERY.pack(_ADVERTISEMENT, 0, socket.inet_pton(socket.AF_INET6, place.address))] * 2
+    return [_ARP.pack(_ETHERNET_AND_IPV4, _REQUEST, _packed_mac(place.mac), bytes(4), bytes(6),
+                      socket.inet_aton(place.address))] * 2
+
+
+class NeighbourListener:
+    """Hears on all links what other machines say about some addresses. Raises ``OSError``."""
 
     def __init__(self) -> None:
-        arp = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ETH_P_ARP))
-        program = ctypes.create_string_buffer(_ONLY_GRATUITOUS)
-        arp.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER,
-                       struct.pack("HP", len(_ONLY_GRATUITOUS) // 8, ctypes.addressof(program)))
-        self._sockets = [arp]
+        self._sockets = [socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(_ETH_P_ARP))]
         # A node can lack IPv6.
         with suppress(OSError):
             self._sockets.append(_open("", is_ipv6=True))
 
-    def wait(self) -> list[tuple[str, str]]:
-        """Wait for the next claims. Return address and MAC of each."""
-        claims: list[tuple[str, str]] = []
+    def listen_for(self, addresses: Collection[str]) -> None:
+        """Let the kernel drop the packets about other addresses, as far as it can. They then wake nobody."""
+        numbers = [int.from_bytes(socket.inet_aton(address), "big") for address in addresses if ":" not in address]
+        tests = [instruction for number in numbers
+                 for instruction in ((_IF_EQUAL, 0, 1, number), (_RETURN, 0, 0, _ARP.size))]
+        instructions = [(_LOAD, 0, 0, _SENDER_OFFSET), *tests, (_LOAD, 0, 0, _TARGET_OFFSET), *tests,
+                        (_RETURN, 0, 0, 0)]
+        if len(numbers) > _MOST_FILTERED:
+            instructions = [(_RETURN, 0, 0, _ARP.size)]
+        program = ctypes.create_string_buffer(b"".join(starmap(_INSTRUCTION.pack, instructions)))
+        self._sockets[0].setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER,
+                                    struct.pack("HP", len(instructions), ctypes.addressof(program)))
+        for receiver in self._sockets[1:]:
+            _pass_only(receiver, (_SOLICITATION, _ADVERTISEMENT) if len(numbers) < len(addresses) else ())
+
+    def wait(self) -> list[tuple[Remark, str, str]]:
+        """Wait for the next packets. Return what they say about which address, and the MAC of each claim."""
+        remarks: list[tuple[Remark, str, str]] = []
         for receiver in select.select(self._sockets, [], [])[0]:
-            with suppress(OSError):
+            with suppress(OSError, struct.error):
                 packet = receiver.recv(1500)
-                claims += _advertised(packet) if receiver.family == socket.AF_INET6 else _sent(packet)
-        return claims
+                remarks += _remarks_of_ipv6(packet) if receiver.family == socket.AF_INET6 else _remarks_of_arp(packet)
+        return remarks
+
+
+def _remarks_of_arp(packet: bytes) -> Iterator[tuple[Remark, str, str]]:
+    """The answers to the node's own questions are no remarks."""
+    kinds, operation, mac, sender, _target_mac, target = _ARP.unpack_from(packet)
+    if kinds == _ETHERNET_AND_IPV4 and (operation == _REQUEST or sender == target):
+        yield Remark.CLAIM, socket.inet_ntoa(sender), mac.hex(":")
+        if sender != target:
+            yield Remark.QUESTION if any(sender) else Remark.REQUEST_FOR_CLAIM, socket.inet_ntoa(target), ""
+
+
+def _remarks_of_ipv6(packet: bytes) -> Iterator[tuple[Remark, str, str]]:
+    kind, flags, target = _DISCOVERY.unpack_from(packet)
+    address = socket.inet_ntop(socket.AF_INET6, target)
+    if kind == _SOLICITATION:
+        yield Remark.QUESTION, address, ""
+    elif kind == _ADVERTISEMENT and not flags & _SOLICITED:
+        mac = dict(_advertised(packet)).get(address, "")
+        yield Remark.CLAIM if mac else Remark.REQUEST_FOR_CLAIM, address, mac
 
 
 def who_answers(places: Sequence[LinkAddress], needs_all: bool = True, is_brief: bool = False) -> dict[str, list[str]]:
@@ -153,14 +216,14 @@ def _answers(sockets: Sequence[socket.socket], seconds: float) -> Iterator[tuple
     while (remaining := deadline - time.monotonic()) > 0:
         for number, _event in poll.poll(remaining * 1000):
             packet = by_number[number].recv(1500)
-            yield from _advertised(packet) if by_number[number].family == socket.AF_INET6 else _sent(packet, _REPLY)
+            yield from _advertised(packet) if by_number[number].family == socket.AF_INET6 else _replied(packet)
 
 
-def _sent(packet: bytes, wanted: int | None = None) -> Iterator[tuple[str, str]]:
-    """Yield address and MAC of the sender of an ARP packet, if it has the wanted operation."""
+def _replied(packet: bytes) -> Iterator[tuple[str, str]]:
+    """Yield address and MAC of the sender of an ARP reply."""
     if len(packet) >= _ARP.size:
         kinds, operation, mac, address = _ARP.unpack_from(packet)[:4]
-        if kinds == _ETHERNET_AND_IPV4 and wanted in (None, operation):
+        if kinds == _ETHERNET_AND_IPV4 and operation == _REPLY:
             yield socket.inet_ntoa(address), mac.hex(":")
 
 
@@ -180,15 +243,21 @@ def _open(link: str, is_ipv6: bool) -> socket.socket:
             opened.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, link.encode())
             opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
             opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
-            blocked = [0xFFFFFFFF] * 8
-            blocked[_ADVERTISEMENT // 32] ^= 1 << _ADVERTISEMENT % 32
-            opened.setsockopt(socket.IPPROTO_ICMPV6, _ICMP6_FILTER, struct.pack("=8I", *blocked))
+            _pass_only(opened, [_ADVERTISEMENT])
         else:
             opened = on_error.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, 0))
             opened.bind((link, _ETH_P_ARP))
         opened.settimeout(_ROUND_SECONDS)
         on_error.pop_all()
     return opened
+
+
+def _pass_only(receiver: socket.socket, kinds: Sequence[int]) -> None:
+    """Let a socket of ICMPv6 receive only these types."""
+    blocked = [0xFFFFFFFF] * 8
+    for kind in kinds:
+        blocked[kind // 32] ^= 1 << kind % 32
+    receiver.setsockopt(socket.IPPROTO_ICMPV6, _ICMP6_FILTER, struct.pack("=8I", *blocked))
 
 
 def _send(sender: socket.socket, link: str, packet: bytes, group: str = "") -> None:

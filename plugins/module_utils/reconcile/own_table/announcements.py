@@ -13,7 +13,7 @@ from typing import Any
 from ...netfilter.diff_entry import DiffEntry, Section
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.announcements import PROXY_NDP, Announcement, add_announcement, delete_announcement
-from ...netfilter.kernel.neighbour_discovery import LinkAddress, tell_neighbours
+from ...netfilter.kernel.neighbour_discovery import LinkAddress, ask_for_claims, tell_neighbours
 from ...netfilter.kernel.rtnetlink import link_condition, read_links
 from ...netfilter.model import FAMILIES, IPV6
 from ...netfilter.rules.addresses import family_of
@@ -69,6 +69,8 @@ class AnnouncementPlan:
         kept = [place for place in places if _announcement(place) in current]
         #: Those for which it should answer, and does not.
         self.missing = sorted(desired - {place.address for place in kept})
+        #: Those that it leaves to another machine.
+        self.left_to_others: list[LinkAddress] = []
         if giving_way == GivingWay.BEFORE_PLAN:
             self._give_way()
         self._desired = sorted(map(_announcement, (*kept, *self.beginning)))
@@ -121,6 +123,7 @@ class AnnouncementPlan:
         except NetfilterError as error:
             self._refuse(str(error))
             return {place.address for place in places}
+        self.left_to_others = [place for place in places if place.address in answers]
         for address, macs in answers.items():
             self._refuse(f"{address} is not announced while {', '.join(macs)} answers for it")
         return {place.address for place in unasked} | set(answers)
@@ -167,6 +170,8 @@ class AnnouncementPlan:
 
     def announce(self, undos: list[Undo]) -> None:
         """Begin to answer for the new addresses, and tell the neighbours. Raises ``NetfilterError``."""
+        # Not in ``withdraw``, because the rules must not wait for it.
+        _leave_to_next_holder(self._ending)
         if self._giving_way == GivingWay.AFTER_RULES:
             self._give_way()
         entries = _entries(self._current)
@@ -201,8 +206,20 @@ class AnnouncementPlan:
 
 def _undo_announcement(place: LinkAddress, _notes: list[str]) -> list[str]:
     delete_announcement(_announcement(place))
+    _leave_to_next_holder([_announcement(place)])
     _settle_sysctls()
     return [_LABEL]
+
+
+def _leave_to_next_holder(withdrawn: Iterable[Announcement]) -> None:
+    """A router can have this node's MAC from an answer that the other holder of the address has never seen."""
+    places = []
+    for address, link, *_rest in withdrawn:
+        # The link can be gone or down. Healing on the other node then tells the neighbours.
+        with suppress(NetfilterError):
+            places.append(LinkAddress(address, link, link_condition(link)[0]))
+    with suppress(NetfilterError):
+        ask_for_claims(places)
 
 
 def _announcement(place: LinkAddress) -> Announcement:

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import socket
 import subprocess
-from contextlib import contextmanager
+import time
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.neighbour_discovery import (
@@ -15,11 +16,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nei
     tell_neighbours,
 )
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
+from support.fakes.kubelet import Kubelet
 from support.harness.agent import Agent
 from support.harness.waiting import wait_until
 from support.networks.own_pods import FLOATING_IP, MAPPING, PORT, own_pods
 
-MAIL, OTHER_MAC = "mail/smtp-0", "02:00:00:00:00:99"
+MAIL, OTHER_MAC, FLOATING_IPV6 = "mail/smtp-0", "02:00:00:00:00:99", "2001:db8::25"
 EGRESS = {"from": "billing/*", "address": "192.0.2.41", "announce": True}
 
 
@@ -105,6 +107,67 @@ def test_a_claim_of_another_machine_does_not_last(site, agents):
                 listener.recv(99)
         site.nodes[2].run_inside(lambda: tell_neighbours([LinkAddress(FLOATING_IP, "eth0", OTHER_MAC)]))
         wait_for_mac(site, site.link.mac(site.nodes[1]))
+
+
+def arp_packets(site, seconds):
+    """Return the broadcasts of ARP that the router hears in some time."""
+    packets, end = [], time.monotonic() + seconds
+    with site.link.router.new_socket(socket.AF_PACKET, socket.SOCK_DGRAM) as listener, suppress(TimeoutError):
+        listener.bind(("br0", 0x0806))
+        while (remaining := end - time.monotonic()) > 0:
+            listener.settimeout(remaining)
+            packets.append(listener.recv(99))
+    return packets
+
+
+def wait_until_no_claims(site):
+    wait_until(lambda: not any(packet[14:18] == packet[24:28] for packet in arp_packets(site, 2)), "claims end", 40)
+
+
+def give_router(site, address, number):
+    site.link.router.ip("neigh", "replace", address, "lladdr", site.link.mac(site.nodes[number]), "dev", "br0", "nud",
+                        "reachable")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["gives up", "is cut off"])
+@pytest.mark.parametrize("address", [FLOATING_IP, FLOATING_IPV6])
+def test_the_holder_has_the_last_word_after_an_answer_that_it_has_not_seen(site, agents, address, end):
+    site.link.router.exec("sysctl", "-qw", "net.ipv6.neigh.br0.base_reachable_time_ms=3600000")
+    with ExitStack() as stack:
+        for number, agent in agents.items():
+            kubelet = stack.enter_context(closing(Kubelet(agent.node)))
+            kubelet.start("mail/dual", f"10.244.{number}.26", f"fd00:244:{number}::26")
+            write(agent, refuse=[], mappings=[{"external": external, "endpoint": "mail/dual", "announce": True}
+                                              for external in (FLOATING_IP, FLOATING_IPV6)])
+        assert site.holders(address) == [1, 2]
+        stack.enter_context(service(agents[1]))
+        wait_until(lambda: arp_packets(site, 1), "the service runs", 30)
+        wait_until_no_claims(site)
+        if end == "gives up":
+            give_router(site, address, 2)
+            write(agents[2], state="absent")
+        else:
+            # The router asks, and both nodes answer.
+            site.link.router.ip("neigh", "flush", "all")
+            with site.link.router.new_socket(socket.AF_INET6 if ":" in address else socket.AF_INET,
+                                             socket.SOCK_DGRAM) as client:
+                client.sendto(b"", (address, 9))
+            arp_packets(site, 3)
+            give_router(site, address, 2)
+            site.link.router.ip("link", "set", "v12", "nomaster")
+        wait_until(lambda: site.link.known_mac(address) == site.link.mac(site.nodes[1]), "the router knows", 10)
+
+
+@pytest.mark.slow
+def test_two_living_holders_only_ask_once_a_second(site, agents):
+    site.start("mail/smtp-1", 2, 25)
+    for number, agent in agents.items():
+        write(agent, mappings=[{**MAPPING, "endpoint": f"mail/smtp-{number - 1}"}], refuse=[])
+    with service(agents[1]), service(agents[2]):
+        wait_until(lambda: arp_packets(site, 1), "the services run", 30)
+        wait_until_no_claims(site)
+        assert site.holders() == [1, 2] and len(arp_packets(site, 4)) <= 2 * 5
 
 
 @pytest.mark.slow
