@@ -29,7 +29,8 @@ def uncompared_parts(node: NodeState, comparisons: Sequence[Comparison]) -> Iter
     # The diagnosis reports a table that cannot be read.
     with suppress(NetfilterError):
         for module, variables in _VARIABLES.items() if TABLE in node.table_names() else ():
-            if module not in compared and any(part_of(node.own_table(family), module) for family in node.families()):
+            if module not in compared and any(part_of(node.own_table(family), module)
+                                              for family in node.families(include_disabled=True)):
                 yield OWN_RULES_NOT_COMPARED.finding(
                     f"the node has rules of {module}, which are not compared without {variables}")
 
