@@ -245,7 +245,8 @@ argument_specs:
           - The address families to manage.
           - By default, all families that the node supports. IPv6 is skipped if
             the kernel has it disabled, and, with a warning, if C(ip6tables) is
-            not installed.
+            not installed. C(ingress_filter) has IPv6 whenever the kernel supports
+            it.
           - The default is C(node_families).
           - Each item is one of V(ipv4), V(ipv6).
         type: list
