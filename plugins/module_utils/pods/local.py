@@ -131,15 +131,19 @@ def _of_runtime(sandboxes: Sequence[_Sandbox], cached: Collection[int]) -> list[
     return [sandbox for sandbox in sandboxes if sandbox.inode not in unproven]
 
 
-def _with_names(sandboxes: Sequence[_Sandbox], cached: Mapping[int, PodName]) -> list[_Sandbox]:
-    has_all_uids = all(sandbox.inode in cached and cached[sandbox.inode].uid for sandbox in sandboxes)
+def _uids_in_cgroups(inodes: Sequence[int], cached: Mapping[int, PodName]) -> dict[int, str]:
+    """Return the UID that the processes of each namespace show; an empty one if they show none that can be its own."""
+    has_all_uids = all(inode in cached and cached[inode].uid for inode in inodes)
     pids = {} if has_all_uids else pids_by_namespace()
     # A process of the node can have entered a namespace, and the node itself can be a pod.
-    foreign = ("", pod_uid("self"))
+    foreign, taken = ("", pod_uid("self")), {name.uid for name in cached.values()}
     uids = {inode: next((uid for uid in map(pod_uid, pids.get(inode, ())) if uid not in foreign), "")
-            for inode in (sandbox.inode for sandbox in sandboxes)}
-    taken = {name.uid for name in cached.values()}
-    uids.update({inode: "" for inode, uid in uids.items() if uid in taken and inode not in cached})
+            for inode in inodes}
+    return {inode: "" if uid in taken and inode not in cached else uid for inode, uid in uids.items()}
+
+
+def _with_names(sandboxes: Sequence[_Sandbox], cached: Mapping[int, PodName]) -> list[_Sandbox]:
+    uids = _uids_in_cgroups([sandbox.inode for sandbox in sandboxes], cached)
     logged = names_in_logs({uid for inode, uid in uids.items() if uid and inode not in cached})
     return [sandbox._replace(uid=uids[sandbox.inode],
                              name=cached.get(sandbox.inode) or logged.get(uids[sandbox.inode], sandbox.name))
