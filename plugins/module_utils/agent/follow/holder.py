@@ -19,18 +19,21 @@ import math
 import threading
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.announcements import Announcement
 from ...netfilter.kernel.neighbour_discovery import LinkAddress, NeighbourListener, Remark
 from ...netfilter.kernel.rtnetlink import link_condition
 from ...netfilter.model import FAMILIES
-from ...netfilter.nftables.own_table import PREFIXES, announced_in
+from ...netfilter.nftables.own_table import announced_in, part_of
 from ...node_state.from_kernel import KernelState
 from ...node_state.parts.announcements import ANNOUNCEMENTS, NO_SOURCE
 from ...reconcile.announced_addresses import noted_addresses
 from ...reconcile.context import GivingWay
 from ...reconcile.own_table.announcements import AnnouncementPlan, repeat_announcements
-from ..lock import LockedError, lock_time, locked
+from ..lock import LockedError, lock_time, module_locked
+from ..pod_entries import POD_MODULES
 from .loop import Loop
 from .rivals import RivalWatch
 
@@ -54,7 +57,7 @@ class AddressHolder:
         #: The addresses for which it should answer, and does not.
         self._missing: set[str] = set()
         #: Those of them for which another machine answers.
-        self._left_to_others: Sequence[LinkAddress] = ()
+        self._left_to_others: list[LinkAddress] = []
         self._listener: NeighbourListener | None = None
         self._rivals: RivalWatch | None = None
         self._lock_time, self._last_reply = -1, -math.inf
@@ -104,7 +107,8 @@ class AddressHolder:
         announcements = [entry for entry in KernelState().read(ANNOUNCEMENTS) if entry.is_complete]
         links = {name: link_condition(name) for name in {announcement.link for announcement in announcements}}
         held = {announcement.address: links[announcement.link] for announcement in announcements}
-        missing = {address for module in PREFIXES for address in noted_addresses(module)}.union(self._held) - {*held}
+        missing = {address for module in POD_MODULES for address in noted_addresses(module)}
+        missing = missing.union(self._held) - {*held}
         if held.items() - self._held.items():
             self._repeats_until = now + _REPEATING_TIME
         if held != self._held or missing - self._missing:
@@ -115,11 +119,13 @@ class AddressHolder:
                 self._last_attempt = now
                 self._answer_again()
             self._next_look = now + min(max((now - self._last_change) * _RETRY_PART, _SHORTEST_RETRY), _LONGEST_RETRY)
-        if held or missing or self._rivals:
-            self._watch_neighbours([LinkAddress(address, link, links[link][0], source or NO_SOURCE)
-                                    for address, link, _is_complete, source in announcements])
+        self._watch_neighbours(announcements)
 
-    def _watch_neighbours(self, held: Sequence[LinkAddress]) -> None:
+    def _watch_neighbours(self, announcements: Sequence[Announcement]) -> None:
+        if not (self._held or self._missing or self._rivals):
+            return
+        held = [LinkAddress(address, link, self._held[address][0], source or NO_SOURCE)
+                for address, link, _is_complete, source in announcements]
         taken = [place for place in self._left_to_others if place.address in self._missing]
         self._rivals = self._rivals or RivalWatch(self._take_over)
         self._rivals.keep_to([*held, *taken])
@@ -136,18 +142,19 @@ class AddressHolder:
 
     def _answer_again(self) -> None:
         """Announce what the rules have, unless another machine holds it. Healing logs why it cannot be announced."""
-        try:
-            with locked(self._loop.state_dir, None, wait=0):
+        self._left_to_others = []
+        for module in POD_MODULES:
+            with suppress(LockedError), module_locked(self._loop.state_dir, module):
                 node = KernelState()
-                addresses = [address for family in node.families() for address in announced_in(node.own_table(family))]
-                plan = AnnouncementPlan(node, addresses, FAMILIES, lambda _warning: None, GivingWay.AFTER_RULES)
+                addresses = [address for family in node.families()
+                             for address in announced_in(part_of(node.own_table(family), module))]
+                plan = AnnouncementPlan(node, addresses, FAMILIES, lambda _warning: None, GivingWay.AFTER_RULES,
+                                        may_end=lambda _address: False)
                 plan.announce([])
-        except LockedError:
-            return
-        self._left_to_others = plan.left_to_others
-        for place in plan.beginning:
-            self._last_change = time.monotonic()
-            self._loop.log(f"{place.address} is announced on {place.link} again")
+                self._left_to_others += plan.left_to_others
+                for place in plan.beginning:
+                    self._last_change = time.monotonic()
+                    self._loop.log(f"{place.address} is announced on {place.link} again")
 
     def _listen(self, listener: NeighbourListener, rivals: RivalWatch) -> None:
         while True:

@@ -11,10 +11,12 @@ import time
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import keep_only, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.neighbour_discovery import (
     LinkAddress,
     tell_neighbours,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 from support.fakes.kubelet import Kubelet
 from support.harness.agent import Agent
@@ -198,6 +200,17 @@ def test_a_pod_that_arrives_takes_no_address_from_another_machine(site, agents):
         assert site.link.resolve(FLOATING_IP) == site.link.mac(site.nodes[2]) and site.holders() == []
         site.nodes[2].ip("addr", "del", f"{FLOATING_IP}/24", "dev", "eth0")
         site.wait_until_reached(MAIL)
+
+
+@pytest.mark.slow
+def test_the_service_answers_again_while_a_run_of_another_module_has_the_lock(site, agents):
+    write(agents[1], mappings=[MAPPING])
+    with service(agents[1]):
+        wait_until(lambda: arp_packets(site, 1), "the service runs", 30)
+        with locked(StateDir(str(agents[1].folder)), "kube_nat_chains"):
+            keep_only(["kube_nat_chains"])
+            site.nodes[1].exec("sh", "-c", "ip link set eth0 down; ip link set eth0 up")
+            wait_until(lambda: site.holders() == [1], "the node answers", 30)
 
 
 @pytest.mark.slow
