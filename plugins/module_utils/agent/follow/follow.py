@@ -128,9 +128,11 @@ def _run(loop: Loop, sources: Sequence[EventSource], is_needed: Callable[[], boo
     notify("READY=1")
     while not loop.stopped.is_set() and is_needed() and program == os.path.realpath(sys.argv[0]):
         _wait(loop, sources)
+        # The follower of the cluster may have started during the wait, and has newer objects.
+        if not is_needed():
+            break
         for source in sources:
-            # The follower of the cluster may have started during the wait, and has newer objects.
-            if not loop.stopped.is_set() and is_needed():
+            if not loop.stopped.is_set():
                 source.step()
         notify("WATCHDOG=1")
     for source in sources:

@@ -35,6 +35,7 @@ from ...reconcile.own_table.announcements import AnnouncementPlan, repeat_announ
 from ..lock import LockedError, lock_time, module_locked
 from ..pod_entries import POD_MODULES
 from .loop import Loop
+from .quick_nft import QuickNft
 from .rivals import RivalWatch
 
 #: Seconds: for how long claims are repeated, the pause between them, and that between two while nothing happens.
@@ -146,6 +147,7 @@ class AddressHolder:
         for module in POD_MODULES:
             with suppress(LockedError), module_locked(self._loop.state_dir, module):
                 node = KernelState()
+                node.new_nft = QuickNft
                 addresses = [address for family in node.families()
                              for address in announced_in(part_of(node.own_table(family), module))]
                 plan = AnnouncementPlan(node, addresses, FAMILIES, lambda _warning: None, GivingWay.AFTER_RULES,

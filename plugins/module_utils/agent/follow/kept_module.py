@@ -28,8 +28,8 @@ class KeptModule:
         #: The result of ``kept_configuration`` when the program has last had the lock.
         self.configuration: Configuration | None = None
         self._lock_time = -1
-        #: The configuration and the record of pods after the last update. While both stay, no run has written.
-        self._left: tuple[Configuration, Mapping[str, Any]] | None = None
+        #: The record of pods after the last update with this configuration. While it stays, no run has written.
+        self._left: Mapping[str, Any] | None = None
 
     def may_have_other_configuration(self) -> bool:
         """Return whether a run has had the node's lock since the configuration was read."""
@@ -37,7 +37,7 @@ class KeptModule:
 
     def is_applied(self) -> bool:
         """Return whether the last update has succeeded, and had the present configuration."""
-        return self._left is not None and self._left[0] == self.configuration
+        return self._left is not None
 
     @contextmanager
     def locked(self) -> Iterator[None]:
@@ -47,16 +47,21 @@ class KeptModule:
         """
         state_dir = self._loop.state_dir
         if state_dir.is_empty():
-            self.configuration, self._left, self._lock_time = None, None, lock_time(state_dir)
+            self._adopt(None)
+            self._lock_time = lock_time(state_dir)
             yield
             return
         with module_locked(state_dir, self.name):
             if (present_time := lock_time(state_dir)) != self._lock_time:
-                self.configuration, self._lock_time = kept_configuration(state_dir, self.name), present_time
-                if self.configuration is None:
-                    self._left = None
-                    self._loop.report(self.name, "")
+                self._adopt(kept_configuration(state_dir, self.name))
+                self._lock_time = present_time
             yield
+
+    def _adopt(self, configuration: Configuration | None) -> None:
+        if configuration != self.configuration:
+            self.configuration, self._left = configuration, None
+        if configuration is None:
+            self._loop.report(self.name, "")
 
     def update(self, pods: Sequence[LocalPod] | None = None, is_damaged: bool = False) -> str:
         """Run the module, and return the error if that has failed. Needs :meth:`locked`.
@@ -68,7 +73,7 @@ class KeptModule:
             return ""
         renew_limit()
         objects = self._objects_of(configuration)
-        is_as_left = not is_damaged and self._left == (configuration, read_pod_record(self.name))
+        is_as_left = not is_damaged and self._left == read_pod_record(self.name)
         self._left = None
         if self.name in self._loop.updaters:
             self._loop.updaters[self.name].forget_input()
@@ -78,5 +83,5 @@ class KeptModule:
             error = self._loop.update(configuration, objects, True, pods)[1]
         self._loop.report(self.name, error)
         if not error:
-            self._left = configuration, read_pod_record(self.name)
+            self._left = read_pod_record(self.name)
         return error
