@@ -24,7 +24,7 @@ description:
   - The manual has the details, in C(docs/modules/ingress_filter.md).
 notes:
   - The task installs the node agent in O(state_dir), and starts the service C(nodenet-pods). That restores the rules
-    when another program removes them, until the next reboot.
+    when another program removes or changes them, until the next reboot.
 seealso:
   - module: metal.nodenet.floating_ip
   - module: metal.nodenet.egress_nat
