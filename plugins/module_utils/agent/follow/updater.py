@@ -120,11 +120,7 @@ class ModuleUpdater:
         assumed = None if compare else known
         self._left_tables.hand_over(assumed)
         context = RunContext(options, module.tables, assumed, applied_backends=configuration.backends())
-        if self._module in POD_MODULES:
-            context.node.new_nft = QuickNft
-        if pods is not None:
-            context.node.facts[LOCAL_PODS.key], context.giving_way = pods, GivingWay.AFTER_RULES
-        self._keep_places(context)
+        self._prepare(context, pods)
         epoch = self._flow_epoch()
         if context.node is known:
             context.counts_flows_first = False
@@ -145,7 +141,12 @@ class ModuleUpdater:
         self._log_news(list(map(text_of, context.warnings)), has_read_rules=assumed is None)
         return Updated(_summary(done), time.monotonic() - started, self._health_checks)
 
-    def _keep_places(self, context: RunContext) -> None:
+    def _prepare(self, context: RunContext, pods: Sequence[LocalPod] | None) -> None:
+        """Give a run its tool, its pods, and the places of its jumps."""
+        if self._module in POD_MODULES:
+            context.node.new_nft = QuickNft
+        if pods is not None:
+            context.node.facts[LOCAL_PODS.key], context.giving_way = pods, GivingWay.AFTER_RULES
         if self._module != KUBE_PROXY:
             keep_places(context.node, read_places(self._state_dir))
 
