@@ -51,7 +51,7 @@ class Knocker:
 
     def __init__(self, outside):
         self._outside, self._stopped = outside, threading.Event()
-        self.attempts, self.refusals, self.connections = 0, 0, []
+        self.attempts, self.resets, self.connections = 0, 0, []
 
     @contextmanager
     def knocking(self):
@@ -71,7 +71,7 @@ class Knocker:
                 client.setblocking(False)
                 client.bind((source, 0))
                 waiting.append(client)
-                self.refusals += client.connect_ex((address, PORT)) == errno.ECONNREFUSED
+                self.resets += client.connect_ex((address, PORT)) == errno.ECONNREFUSED
             while len(waiting) > 50:
                 self._judge(waiting.popleft())
         for client in waiting:
@@ -79,7 +79,7 @@ class Knocker:
 
     def _judge(self, client):
         self.attempts += 1
-        self.refusals += client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == errno.ECONNREFUSED
+        self.resets += client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) in (errno.ECONNREFUSED, errno.ECONNRESET)
         try:
             client.getpeername()
             self.connections.append(client)
@@ -211,7 +211,7 @@ def test_a_forbidden_client_gets_no_answer_during_a_boot(booting, firewall):
             booting.switch_on()
             booting.assert_allowed_clients_get_in()
         print(f"{firewall}: {knocker.attempts} attempts, {len(knocker.connections)} connections")
-        assert knocker.attempts > 100 and (knocker.connections, knocker.refusals) == ([], 0), booting.machine.log
+        assert knocker.attempts > 100 and (knocker.connections, knocker.resets) == ([], 0), booting.machine.log
     sign = {"none": "nodenet", "nftables": "table inet filter", "ufw": "ufw-before-input"}[firewall]
     assert sign in booting.host.exec("nft", "list", "ruleset")
 
@@ -220,13 +220,16 @@ def test_a_forbidden_client_keeps_no_connection_from_a_reload(booting):
     booting.add_nftables()
     booting.switch_on()
     booting.write_filter()
+    answers = 0
     for _reload in range(ROUNDS):
         allowed = booting.connect(OFFICE)
         with Knocker(booting.outside).knocking() as knocker:
             booting.machine.exec("systemctl", "reload", "nftables.service")
             time.sleep(2)
-        print(f"{knocker.attempts} attempts, {len(knocker.connections)} connections before the repair")
+        print(f"{knocker.attempts} attempts, {knocker.resets} reset connections, {len(knocker.connections)} others")
+        answers += knocker.resets + len(knocker.connections)
         assert booting.sources_that_reach_the_server([*allowed, *knocker.connections]) == {*OFFICE}, booting.machine.log
+    assert answers, "no reload has opened the port"
 
 
 def test_a_node_boots_with_a_firewall_that_waits_for_the_network(booting):
@@ -239,7 +242,7 @@ def test_a_node_boots_with_a_firewall_that_waits_for_the_network(booting):
         booting.switch_on()
         booting.machine.exec("systemctl", "is-active", "nftables.service")
         booting.assert_allowed_clients_get_in()
-    assert knocker.connections == []
+    assert (knocker.connections, knocker.resets) == ([], 0)
 
 
 def test_the_network_starts_although_the_filter_hangs(booting):
