@@ -253,7 +253,7 @@
 - what: Healing restores nothing
   scenario: persistence
   file: plugins/module_utils/agent/healing/heal.py
-  old: "if _is_damaged(state_dir, configurations, check, log):"
+  old: "if is_flushed:"
   new: "if False:"
 - what: The kubelet starts before the rules are restored
   scenario: persistence
@@ -407,7 +407,7 @@
   tests: tests/integration/write/healing/test_heal.py
   test: test_heal_restores_what_was_flushed_and_keeps_foreign_rules
   file: plugins/module_utils/agent/healing/heal.py
-  old: "if _is_damaged(state_dir, configurations, check, log):"
+  old: "if is_flushed:"
   new: "if False:"
 - what: Flows to a removed endpoint stay
   tests: tests/integration/write/kube_nat_chains/test_flows.py

@@ -355,8 +355,7 @@ class _Session:
             self._remembered = self._stored.params is None and keep_until_reboot(
                 self._state_dir, self._in_force, self._configuration, options,
                 partial(self._before_write, runs.RULES))
-        if self._module.name == INGRESS_MODULE and is_opened(self._state_dir):
-            self._close_filter()
+        self._close_opened_filter()
         if not options.check_mode:
             self._record()
             if self._places and result.plans:
@@ -364,8 +363,10 @@ class _Session:
             if self._options_before is not None:
                 self._note_handover(self._options_before)
 
-    def _close_filter(self) -> None:
+    def _close_opened_filter(self) -> None:
         """End what the agent's command ``open-filter`` has begun. That is a change, even if no rule differs."""
+        if self._module.name != INGRESS_MODULE or not is_opened(self._state_dir):
+            return
         self._remembered = self._remembered or not self._changes_rules
         if not self._options.check_mode:
             self._before_write(runs.RULES)

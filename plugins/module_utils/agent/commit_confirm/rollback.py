@@ -122,14 +122,10 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
     declare(Purpose.ROLLBACK)
     snapshot, run = _read_snapshot(state_dir, guard.SNAPSHOT), runs.of_guard(state_dir, armed)
     written = [module for module in MODULE_ORDER if module in run.modules]
-    opened = [INGRESS_MODULE] if guard.keeps_filter_open(state_dir) else []
-    scope = RollbackScope(state_dir, run, [module for module in written if module not in opened], takeover,
-                          is_armed=True)
-    lost = [module for module in scope.lost_by_reboot() if module not in opened] if rebooted else []
-    keep_only([*written, *lost, *opened])
-    steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope, maybe_lost=lost), lock_timeout, lost)
-    if opened:
-        steps.append(plan_open_filter())
+    stays_open = guard.keeps_filter_open(state_dir)
+    scope = RollbackScope(state_dir, run, _without_filter(written, stays_open), takeover, is_armed=True)
+    lost = _without_filter(scope.lost_by_reboot(), stays_open) if rebooted else []
+    steps = _steps_of_guard(state_dir, snapshot, scope, lock_timeout, lost, stays_open)
     # A run can replace a record without a write.
     recorded = [module for module in MODULE_ORDER if module in written or module in snapshot.records]
     kept, warnings = _left_to_follower(state_dir, snapshot, scope)
@@ -146,6 +142,17 @@ def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, reb
                         places_before(state_dir, snapshot, scope.changeable(scope.with_rules), armed.run_id),
                         [old for old in _unstored(snapshot.unstored, MODULE_ORDER)
                          if old.module in (*written, *lost) or old != read_unstored(state_dir, old.module)])
+
+
+def _without_filter(modules: Sequence[str], stays_open: bool) -> list[str]:
+    return [module for module in modules if not (stays_open and module == INGRESS_MODULE)]
+
+
+def _steps_of_guard(state_dir: StateDir, snapshot: Snapshot, scope: RollbackScope, lock_timeout: int,
+                    lost: Sequence[str], stays_open: bool) -> list[Step]:
+    keep_only([*scope.written, *lost, *([INGRESS_MODULE] if stays_open else ())])
+    steps = _steps(snapshot, scope, _followed_steps(state_dir, snapshot, scope, maybe_lost=lost), lock_timeout, lost)
+    return [*steps, plan_open_filter()] if stays_open else steps
 
 
 def _read_snapshot(state_dir: StateDir, path: Sequence[str]) -> Snapshot:
