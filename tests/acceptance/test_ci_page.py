@@ -24,6 +24,12 @@ from support.samples.user_repository import TOP, write_files
 SETUP = re.findall(r"(?ms)^```sh\n(.*?)^```$", (TOP / "docs/ci.md").read_text())[0]
 PASSWORDS = {"NODENET_TEST_VAULT_PASSWORD": "for the $tests", "NODENET_VAULT_PASSWORD": 'for "the" cluster'}
 
+MARKED = "marked-secret"
+#: A plan runs no probe.
+WITH_SECRETS = {"agent_token": MARKED, "ansible_become_password": MARKED, "follow_token": MARKED, "nodenet_probes": [
+    {"name": "partner", "command": ["check-partner", "--token", "{{ agent_token }}"]},
+    {"name": "shop", "url": "http://user:{{ agent_token }}@192.0.2.11/health?key={{ agent_token }}"}]}
+
 
 def shell(commands, folder, **variables):
     return subprocess.run(["sh", "-ec", commands], cwd=folder, env={**os.environ, **variables}, text=True,
@@ -116,7 +122,7 @@ def production(new_repository, tmp_path):
                 "ansible_ssh_args": f"-F {tmp_path}/ssh_config", "ansible_pipelining": True,
                 "ansible_remote_tmp": str(tmp_path / "remote"), "ansible_python_interpreter": "/usr/bin/python3",
                 "nodenet_cluster_api": {}, "node_state_dir": str(tmp_path / "state")}}},
-            "prod/group_vars/nodes.yml": {"node_name": "node1"}})
+            "prod/group_vars/nodes.yml": {"node_name": "node1", **WITH_SECRETS}})
         shell("""ansible-vault encrypt --vault-password-file ../NODENET_TEST_VAULT_PASSWORD prod/group_vars/nodes.yml
               ansible-vault encrypt_string --vault-password-file ../NODENET_VAULT_PASSWORD --name ansible_user root \\
                 >prod/group_vars/all.yml""", repository)
@@ -136,7 +142,7 @@ def test_the_job_plan_publishes_its_markdown(production):
     assert [path.name for path in job.artifacts()] == ["plan.html", "plan.json", "plan.md", "plan.xml"]
     assert "default/web0" in job.summary.read_text()
     for text in (output, *(path.read_text() for path in job.artifacts())):
-        assert not any(secret in text for secret in (*PASSWORDS.values(), TOKEN, "PRIVATE KEY"))
+        assert not any(secret in text for secret in (*PASSWORDS.values(), TOKEN, MARKED, "PRIVATE KEY"))
 
 
 def test_the_job_plan_fails_and_reports_if_the_node_refuses_the_key(production, tmp_path):

@@ -12,6 +12,8 @@ from xml.etree import ElementTree
 
 import pytest
 import yaml
+from ansible.parsing.vault import VaultLib, VaultSecret
+from support.harness.ci_jobs import commit, git
 from support.samples.user_repository import TOP, write_files
 
 NUMBERS = range(1, 6)
@@ -122,6 +124,40 @@ def test_the_firewall_of_the_receiver_is_named_and_its_own_server_counts(molecul
                            "molecule/nodenet/config/settings.yml": {**SETTINGS, "hosts": ["node1", "node2"]}})
     assert failed_expectations(molecule, tmp_path, "on node2, dropped by the rule") == {
         ("node1", "port23"), ("node1", "masqueraded")}
+
+
+@pytest.mark.timeout(1500)
+def test_no_secret_of_the_base_or_the_change_is_published(molecule, tmp_path, monkeypatch):
+    def with_secrets(version):
+        vault = {name: VaultLib().encrypt(text, VaultSecret(b"word")).decode() for name, text in {
+            "group_vars/nodes.yml": f"token: |\n  marked-{version}\n  marked-line\n",
+            "roles/agent/files/key": f"marked-key-{version}\n"}.items()}
+        write_files(tmp_path, {**vault, "roles/agent/tasks/main.yml": [
+            {"name": "Write {{ token }}", "template": {"src": "agent.j2", "dest": "/etc/agent.conf"}},
+            {"copy": {"src": "key", "dest": "/etc/agent.key"}},
+            {"lineinfile": "path=/etc/tokens line={{ item }} create=true", "loop": "{{ token.split() }}"},
+            {"debug": {"var": "token"}}]})
+
+    ranges = {"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/12"]}}
+    play = {"hosts": "nodes", "gather_facts": False, "roles": ["agent"], "tasks": [ranges]}
+    write_files(tmp_path, {
+        "password": "word", "roles/agent/templates/agent.j2": "{{ token }}", "site.yml": [play],
+        "group_vars/all.yml": {}, "molecule/nodenet/config/settings.yml": {**SETTINGS, "hosts": ["node1"]}})
+    with_secrets("old")
+    git(tmp_path, "init", "--quiet", "--initial-branch=main")
+    commit(tmp_path)
+    ranges["metal.nodenet.service_loop_block"]["cidrs"].append("10.112.0.0/16")
+    play["tasks"].append({"name": "Log in", "shell": "cat /etc/tokens >&2; false"})
+    write_files(tmp_path, {"site.yml": [play]})
+    with_secrets("new")
+    git(tmp_path, "commit", "--quiet", "--allow-empty", "--message=Accept-Loss: 10.112.0.0/16")
+    monkeypatch.setenv("ANSIBLE_VAULT_PASSWORD_FILE", str(tmp_path / "password"))
+    monkeypatch.setenv("NODENET_BASE", "HEAD~")
+    output = molecule("converge", succeeds=False)
+    assert re.search(r"\| \+.*10\.112\.0\.0/16", output)
+    for text in (output, *((tmp_path / "molecule/nodenet" / name).read_text()
+                           for name in ("review.md", "review.html", "nodenet-junit.xml"))):
+        assert "marked" not in text and "Log in (site.yml:" in text
 
 
 @pytest.mark.timeout(1500)

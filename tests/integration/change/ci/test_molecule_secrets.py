@@ -76,8 +76,9 @@ def test_only_the_output_that_a_user_asks_for_has_values(repository, monkeypatch
     shown, error = failed_review(repository)
     log, _title, full = shown.partition("Ansible's own output:")
     assert "marked" not in f"{log} {error} {error.failure} {error.lines}"
+    # Since version 2.22, Ansible masks some of them itself.
     for text in ("+marked-single", "+marked-second", "item=marked-file", "marked-name", "marked-title"):
-        assert text in full
+        assert text in full or "$REDACTED$" in full
     assert changing_tasks(error.lines) == ["agent : Write {{ single }}", "agent : Copy"]
     assert "RUNNING HANDLER [agent : Reload {{ title }}]" in log
     assert error.failure.cause.endswith("in the task agent : Fail {{ of_file }} (roles/agent/tasks/main.yml:10)")
