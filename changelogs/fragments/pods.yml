@@ -7,3 +7,4 @@ security_fixes:
 bugfixes:
   - Modules - The holder of an announced address tells the router again when another machine stops answering.
   - Modules - With nft 0.9, ``allow`` can have a network that ends at the last address.
+  - Modules - Healing restores single deleted or replaced rules in Calico's chains.

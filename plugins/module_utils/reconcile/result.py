@@ -136,7 +136,7 @@ class RunResult(NamedTuple):
         ``rules`` is a list of markers: family, backend, table, chain, kind, and a rule or ``""``. ``sets`` tells for
         the name of each set whether it must have members. ``nftables`` has family, table and name of chains that have
         rules. ``nftables_sets`` has family, table and name of sets, and whether each must have elements.
-        ``announced`` has the addresses for which the node must answer.
+        ``announced`` has the addresses for which the node must answer. For ``contents``, see ``iptables/markers.py``.
         """
         markers = {"rules": [], "sets": {}, **(self.plans[0].markers() if self.plans else {})}
         # A further plan either removes rules, or is that for the collection's own table.

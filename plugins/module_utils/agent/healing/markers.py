@@ -4,12 +4,12 @@
 """Markers: a few rules, chains and sets that are missing after somebody flushed tables or sets.
 
 Each run stores its markers with the last-applied configuration. The healer checks them every 30 seconds. Reading all
-rules of a large node that often would be too slow.
+rules of a large node that often would be too slow. Calico's chains are small, so each of their rules is checked.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -18,10 +18,13 @@ from ...netfilter.kernel.backend import iptables_of_backend
 from ...netfilter.kernel.ipset import Ipset
 from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.kernel.netlink import is_dormant
-from ...netfilter.kernel.nft import has_elements, has_rules
+from ...netfilter.kernel.nft import Nft, has_elements, has_rules
+from ...netfilter.kernel.programs import FELIX_PROGRAMS, running_programs
 from ...netfilter.nftables.own_table import TABLE
 from ...reconcile.announced_addresses import ANNOUNCED
-from ...reconcile.iptables.markers import HAS_RULE, HAS_RULES
+from ...reconcile.iptables.markers import CONTENTS, HAS_CONTENT, HAS_RULE, HAS_RULES, NFTABLES, digest_of
+from ...runtime_files import is_running
+from ...state_dir import FOLLOW
 from ...stored.format import StateError
 
 if TYPE_CHECKING:
@@ -64,9 +67,13 @@ class MarkerCheck:
         try:
             rules = [tuple(map(str, marker)) for marker in markers["rules"]]
             sets = dict(markers["sets"])
+            # The follower compares all rules with newer objects.
+            contents = [] if is_running(FOLLOW) else [tuple(map(str, marker)) for marker in markers.get(CONTENTS, ())]
+            whole = {marker[:4] for marker in contents}
             missing = [text for family, backend, table, chain, kind, rule in rules
-                       for text in self._missing_rule(family, backend, table, chain, kind, rule)]
+                       for text in self._missing_rule((family, backend, table, chain), kind, rule, whole)]
             missing += _missing_in_nftables(markers, of_own_table=False)
+            missing = missing or self._changed_chains(contents)
         except (KeyError, ValueError, TypeError):
             raise StateError(f"{path} is damaged: its markers are not valid") from None
         return [*missing, *self._missing_sets(sets)]
@@ -75,12 +82,26 @@ class MarkerCheck:
         """Return the rules of a chain; None if it does not exist. Raises ``NetfilterError``."""
         key = (family, backend, table, chain)
         if key not in self._chains:
-            self._chains[key] = self._tool(family, backend).rules_of(table, chain)
+            self._chains[key] = (_nftables_rules(family, table, chain) if backend == NFTABLES
+                                 else self._tool(family, backend).rules_of(table, chain))
         return self._chains[key]
 
-    def _missing_rule(self, family: str, backend: str, table: str, chain: str, kind: str, rule: str) -> list[str]:
+    def _changed_chains(self, contents: Iterable[Sequence[str]]) -> list[str]:
+        changed = []
+        for family, backend, table, chain, kind, value in contents:
+            rules = self.rules_of(family, backend, table, chain) or []
+            is_intact = digest_of(rules) == value if kind == HAS_CONTENT else value in rules
+            if not is_intact:
+                changed.append(f"the last-applied rules of chain {chain} in {family} {table}")
+        # A Felix that has started since writes its own rules into these chains.
+        return [] if changed and running_programs(FELIX_PROGRAMS) else changed
+
+    def _missing_rule(self, key: tuple[str, str, str, str], kind: str, rule: str,
+                      whole: Collection[Sequence[str]]) -> list[str]:
+        """``whole``: the chains of which all rules are read anyway."""
+        family, backend, table, chain = key
         place = f"chain {chain} in {family} {table}"
-        if kind != HAS_RULE:
+        if kind != HAS_RULE and key not in whole:
             first = self._tool(family, backend).first_rule(table, chain)
             if first is None:
                 return [place]
@@ -88,6 +109,8 @@ class MarkerCheck:
         rules = self.rules_of(family, backend, table, chain)
         if rules is None:
             return [place]
+        if kind != HAS_RULE:
+            return [f"rules of {place}"] if kind == HAS_RULES and not rules else []
         return [] if rule in rules or _has_equal_rule(rule, rules, family) else [f"rule {rule} of {place}"]
 
     def _missing_sets(self, sets: Mapping[str, Any]) -> list[str]:
@@ -120,6 +143,15 @@ def _missing_in_nftables(markers: Mapping[str, Any], of_own_table: bool) -> Iter
             yield f"set {name} in nftables table {family} {table}"
         elif needs_elements and not is_filled:
             yield f"elements of set {name} in nftables table {family} {table}"
+
+
+def _nftables_rules(family: str, table: str, chain: str) -> list[str] | None:
+    # A node with iptables needs none of this code.
+    from ...netfilter.kernel.nft_chains import read_chains
+    from ...netfilter.nftables.spelling import plain_rules
+
+    content = read_chains(family, table, [chain], Nft().list_table).chains.get(chain)
+    return None if content is None else plain_rules(content.rules)
 
 
 def _has_equal_rule(rule: str, rules: Sequence[str], family: str) -> bool:

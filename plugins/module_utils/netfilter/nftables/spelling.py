@@ -20,7 +20,7 @@ _SPELLINGS = (("addr . port to ", "to "), (" with icmp port-unreachable", ""), (
 _BY_INDEX = re.compile(r'iif(?= (?:!= )?")')
 _COUNTED = re.compile(r"\bcounter packets \d+ bytes \d+")
 _ONE_VALUE = re.compile(r"\{ ([\d-]+) \}")
-_ONE_PORT = re.compile(r":(\d+)-\1(?= |$)")
+_ONE_PORT = re.compile(r":(\d+)-\1(?= |$)", re.MULTILINE)
 #: A comment that has more than Felix's rule id, without that id.
 _REMARK = re.compile(r' comment "(?:cali:[\w-]{16}; |(?!cali:[\w-]{16};"))([^"]*)"')
 #: The ends of the ranges with the last address of a family.
@@ -56,6 +56,12 @@ def same_rule(one: str, other: str, with_comment: bool = False) -> bool:
     if with_comment and _REMARK.findall(one) != _REMARK.findall(other):
         return False
     return _with_plain_values(normalize(one)) == _with_plain_values(normalize(other))
+
+
+def plain_rules(rules: Sequence[str]) -> list[str]:
+    """Return texts that are equal for all rules that :func:`same_rule` takes to be the same."""
+    # One search in all rules is faster than a search in each.
+    return _with_plain_values(normalize("\n".join(rules))).split("\n") if rules else []
 
 
 def _with_plain_values(rule: str) -> str:

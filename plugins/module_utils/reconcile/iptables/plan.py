@@ -37,7 +37,7 @@ from ..node_rules import native_parts, nftables_tables, read_node_rules
 from ..traffic import known_pods
 from .apply import apply_all, write_filter_again
 from .change import FamilyState, PlannedChange
-from .markers import markers_of
+from .markers import CONTENTS, HAS_CONTENT, calico_chains, digest_of, markers_of
 from .write_back import FILTER, WRITTEN_BACK, may_be_written_back, outlast_syncs
 
 if TYPE_CHECKING:
@@ -151,9 +151,14 @@ class IptablesPlan:
                            change.addresses._replace(names=names, pods=pods, claims=claims))
 
     def markers(self) -> dict[str, Any]:
-        """Return the marker rules, and whether each set has members."""
+        """Return the marker rules, the contents of Calico's chains, and whether each set has members."""
         states = [one.state for one in self.changes]
-        return {"rules": [[state.desired.family, state.current.tool.backend, name, *marker] for state in states
+        contents = [[change.state.desired.family, change.state.current.tool.backend, name, chain, HAS_CONTENT,
+                     digest_of(change.tables_after[name].chains.get(chain, ()))]
+                    for change in self.changes for name, table in change.state.desired.tables.items()
+                    for chain in calico_chains(table)]
+        return {**({CONTENTS: contents} if contents else {}),
+                "rules": [[state.desired.family, state.current.tool.backend, name, *marker] for state in states
                           for name, table in state.desired.tables.items() for marker in markers_of(table)],
                 "sets": {one.name: bool(one.members) for state in states for one in state.desired.sets}}
 

@@ -12,8 +12,11 @@ from typing import TYPE_CHECKING, Any
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
-from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftChain
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftChain, NftTable
+from ...netfilter.nftables.part import DesiredPart
 from ...netfilter.nftables.part_plan import PartPlan
+from ...netfilter.nftables.shared_chains import is_jump, is_own
+from ...netfilter.nftables.spelling import plain_rules
 from ...netfilter.nftables.summary import count_table_changes, hash_tables, owned_changes, table_diff
 from ...node_state.from_kernel import KernelState
 from ...trace.compare.traffic import RulesChange
@@ -21,6 +24,7 @@ from ..context import RunContext
 from ..dataplane import PlanSummary, Summarized
 from ..differences import Differences, summarize_kinds
 from ..failure import Undo
+from ..iptables.markers import CONTENTS, HAS_CONTENT, HAS_RULE, NFTABLES, digest_of
 from ..node_rules import for_trace, read_node_rules
 from ..set_repair import SetRepair
 from .apply import Plans, SharedTableTool
@@ -108,8 +112,8 @@ class SharedTablePlan:
             names=self._dataplane.address_names(before, after)))
 
     def markers(self) -> dict[str, Any]:
-        """Return family, table and name of the chains with rules of this module, and whether each set has elements."""
-        chains, sets = [], []
+        """Return the chains with rules of this module and their contents, and whether each set has elements."""
+        chains, sets, contents = [], [], []
         for family, plan in self.parts.items():
             place = NFT_FAMILIES[family], self._tool.name
             with_rules = plan.part._replace(shared_chains=tuple(
@@ -117,7 +121,8 @@ class SharedTablePlan:
             chains += [[*place, name] for name, chain in plan.part.chains.items() if chain.rules]
             chains += [[*place, name] for name in with_rules.common_chains]
             sets += [[*place, name, bool(content.elements)] for name, content in plan.part.sets.items()]
-        return {"nftables": chains, "nftables_sets": sets}
+            contents += [[place[0], NFTABLES, place[1], *marker] for marker in _contents(with_rules, plan.after)]
+        return {"nftables": chains, "nftables_sets": sets, CONTENTS: contents}
 
     def identity(self) -> dict[str, Any] | None:
         """Return None: the results of modules with a shared table are not cached."""
@@ -152,6 +157,20 @@ class SharedTablePlan:
             with timer.phase("verify"):
                 self._context.warnings += tool.verify({family: plan or written[family]
                                                        for family, plan in self.parts.items()})
+
+
+def _contents(part: DesiredPart, table: NftTable) -> Iterator[list[str]]:
+    """Yield chain, kind and value of each marker. In a chain with foreign rules, only the module's own ones count."""
+    def rules_of(chain: str) -> Sequence[str]:
+        return table.chains.get(chain, NftChain()).rules
+
+    for name in part.chains:
+        yield [name, HAS_CONTENT, digest_of(plain_rules(rules_of(name)))]
+    for shared in part.shared_chains:
+        own = {shared.name: [rule for rule in rules_of(shared.name) if is_own(rule, shared)],
+               **{jump.parent: [rule for rule in rules_of(jump.parent) if is_jump(rule, jump)]
+                  for jump in shared.jumps}}
+        yield from ([name, HAS_RULE, rule] for name, rules in own.items() for rule in plain_rules(rules))
 
 
 def _hash(plans: Plans) -> str:
