@@ -82,10 +82,11 @@ def _with_losses_by_host(old: Content) -> Content:
 #: Version 12 can name pods without any objects, and with ``*`` at the end. ``named_pods`` and mappings with
 #: ``is_named`` can have a UID.
 #: Version 13 adds the module ``ingress_filter``. An older agent would leave its ports open.
+#: Version 14 adds the markers ``contents``. An older file gets them when it is stored or restored again.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
     lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old)), dict,
-    dict, dict])
+    dict, dict, dict])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.

@@ -192,7 +192,7 @@ def test_under_a_guard_configurations_are_pending(nft_node: Node, tmp_path: Path
     assert (tmp_path / "pending/kube_nat_chains.json").exists()
     nft_node.four_ways(state="absent", **options, guard="run-1")
     removed = json.loads((tmp_path / "pending/kube_nat_chains.json").read_text())
-    assert removed == {"version": 13, "module": "kube_nat_chains", "removed": True}
+    assert removed == {"version": 14, "module": "kube_nat_chains", "removed": True}
     assert (tmp_path / "applied/kube_nat_chains.json").read_bytes() == applied
 
 
