@@ -33,11 +33,11 @@ class ProbeCall(NamedTuple):
 def probe_steps(probes: Any) -> Iterator[dict[str, Any]]:
     """Yield the position and the kind of each check. Raises ``ValueError``."""
     if not isinstance(probes, list):
-        raise ValueError(f"nodenet_probes: {short_repr(probes)} is not a list")
+        raise ValueError(f"nodenet_probes: {_without_values(probes)} is not a list")
     for index, probe in enumerate(probes):
         where = f"nodenet_probes[{index}]"
         if not isinstance(probe, Mapping) or "name" not in probe or probe.keys().isdisjoint(KINDS):
-            raise ValueError(f"{where}: {short_repr(probe)} needs a name and one of {', '.join(KINDS)}")
+            raise ValueError(f"{where}: {_without_values(probe)} needs a name and one of {', '.join(KINDS)}")
         if probe.get("from", "node") not in ("node", "controller"):
             raise ValueError(f"{where}.from: {short_repr(probe['from'])} is neither node nor controller")
         if "tcp" in probe and not (isinstance(probe["tcp"], Mapping) and probe["tcp"].keys() >= {"host", "port"}):
@@ -47,6 +47,11 @@ def probe_steps(probes: Any) -> Iterator[dict[str, Any]]:
                 raise ValueError(f"{where}.{key}: {short_repr(probe[key])} is not a number of 0 or more")
         _validates_certificates(probe, where)
         yield from ({"position": index, "kind": kind} for kind in KINDS if kind in probe)
+
+
+def _without_values(probe: Any) -> str:
+    """Return an invalid probe for a message. Its URL, its command or its headers can have a secret."""
+    return f"the probe with the keys {short_repr(list(probe))}" if isinstance(probe, Mapping) else short_repr(probe)
 
 
 def describe_probe(probe: Mapping[str, Any], kind: str, own_names: Collection[str]) -> str:

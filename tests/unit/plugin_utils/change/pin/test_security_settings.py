@@ -55,3 +55,13 @@ def test_a_probe_verifies_unless_it_says_false() -> None:
             for value in (None, "true", "false")] == [True, True, False]
     with pytest.raises(ValueError, match=r"nodenet_probes\[0\].validate_certs: '' is neither"):
         list(probe_steps([{**probe, "validate_certs": ""}]))
+
+
+_NAMELESS = {"url": "https://shop.example/?key=made-up-secret"}
+
+
+@pytest.mark.parametrize("probes", [_NAMELESS, [_NAMELESS]])
+def test_the_error_for_an_invalid_probe_has_its_keys_and_no_value(probes):
+    with pytest.raises(ValueError, match=r"the probe with the keys \['url'\]") as error:
+        list(probe_steps(probes))
+    assert "made-up-secret" not in str(error.value)
