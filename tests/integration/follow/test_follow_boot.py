@@ -192,3 +192,15 @@ def test_a_node_that_returns_to_kube_proxy_restores_all_but_the_services(site):
     site.boot()
     site.check_packets()
     assert "KUBE-SERVICES" not in site.node.save("ipv4")
+
+
+@pytest.mark.play
+def test_a_follower_without_persistence_has_the_unit_of_the_filter(site):
+    variables = {"node_persistence": False, "node_remember": True, "node_ingress": [{"ports": [9100], "allow": []}]}
+    site.play("node", "follow", **variables)
+    assert not site.play("node", "follow", **variables).changed()
+    site.boot()
+    wait_until(lambda: re.search("ingress_filter: (restored|nothing was missing)", site.machine.log), "it runs", 30)
+    assert site.machine.exec("systemctl", "is-enabled", "nodenet-filter").strip() == "enabled"
+    site.play("follow", follow_state="absent")
+    assert not [*(site.machine.root / "etc/systemd/system").rglob("nodenet*")]

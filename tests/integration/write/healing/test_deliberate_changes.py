@@ -268,7 +268,7 @@ def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet
     assert "WARNING" not in first.flat
     assert "keeps the last-applied configurations of calico_masq" in first.flat
     assert names_in(applied) == ["calico_masq"]
-    assert len(names_in(units)) == 3
+    assert len(names_in(units)) == 4
 
     fleet.playbook("apply", **variables).ok()
     assert names_in(applied) == names_in(units) == []
