@@ -383,9 +383,62 @@ releases:
           before you write, and read the summary and the warnings. The review stops
           at each value that is no longer valid, and warns about each variable that
           no longer exists.
+        - 'All (can change rules) - Ingress entries also close IPv6 where ``disable_ipv6``
+          is set, because one interface can still have it. Allow your IPv6 clients,
+          and write again. ``node_families: [ipv4]`` leaves IPv6 open.'
+        - Input - If a route matches a secret, export again, and change the secret
+          if it was committed.
+        - Molecule - Earlier logs of the CI job can have decrypted values. Delete
+          these logs, and change the secrets.
+        - Roles - A null or misspelled ``node_ingress`` stops a run. Correct it, or
+          write ``[]``.
+        - Roles - Run the role ``node`` once on each node with ingress entries, or
+          ``follow`` if ``node_persistence`` is false. Until then, its ports are open
+          during each boot.
+        - Roles - ``nodenet-pods`` runs wherever stored entries have rules in the
+          table ``nodenet``, and takes back changes by hand. To open a port, use ``open-filter``.
+        - Roles - ``remove`` removes all that a node has stored, whatever the variables
+          say. To keep a part, skip its tag in the role.
+      bugfixes:
+        - Modules - Healing restores single deleted or replaced rules in Calico's
+          chains.
+        - Modules - The holder of an announced address tells the router again when
+          another machine stops answering.
+        - Modules - With nft 0.9, ``allow`` can have a network that ends at the last
+          address.
+        - Modules - ``node_agent`` stays while entries name pods.
+        - Modules - ``nodenet-pods`` restarts after any signal, and runs while the
+          follower is stopped. Healing starts it, and a review shows that it is missing.
+        - Roles - A damaged file on a node stops only its own module at boot and in
+          healing. The others are restored.
+      minor_changes:
+        - Modules - A long ``allow`` list no longer delays the rule of a new pod.
+        - Roles - The node agent's command ``open-filter`` ends a lockout in both
+          families, until the next write of the ingress entries.
+        - Roles - The tags ``ingress`` and ``egress`` select these entries. No tag
+          writes a floating IP without its filter.
       release_summary: A closed port stays closed, and an address stays with its pod.
         To upgrade, begin with the 1st and 2nd step below. Then follow the porting
         guide of each version after yours.
+      security_fixes:
+        - Input - An export has no values of the headers and query parameters that
+          routes match. ``export`` replaces no file that is not an export.
+        - Modules - A user of a node can no longer pass a namespace off as a pod,
+          and take its floating IP.
+        - Modules - Each change of the table ``nodenet`` is repaired, and the connections
+          that got in meanwhile are ended.
+        - Modules - Entries follow their pods while a run writes other modules, and
+          while ``/run`` is full.
+        - Molecule - The log and the reports have no diffs, loop items or output of
+          your other tasks. With a vault password, they also lack error messages.
+          ``NODENET_FULL_OUTPUT=true`` prints everything.
+        - Roles - The new unit ``nodenet-filter.service`` loads the ingress filter
+          at boot, before the network starts.
     fragments:
       - 0.16.0.yml
+      - boot.yml
+      - pods.yml
+      - publish.yml
+      - roles.yml
+      - service.yml
     release_date: '2027-01-09'
