@@ -127,7 +127,7 @@ def test_a_pin_covers_the_changes_of_the_host(machine, way):
     before = machine.state()
     machine.write(way, plan, persistence_heal_interval=60, prerequisites_ipv6_forwarding=False).failed(
         '"OnActiveSec=3600s"', '"OnActiveSec=60s"', "sysctl net.ipv6.conf.all.forwarding was planned as 1")
-    machine.write(way, plan, persistence_units="never").failed("nodenet-filter.service", "does not manage it")
+    machine.write(way, plan, persistence_units="never").failed("nodenet-restore.service", "does not manage it")
     assert machine.state() == before
 
     machine.write(way, plan).ok()
