@@ -57,5 +57,4 @@ def test_the_parameters_that_releases_have_stored_survive_the_conversion():
         options = stored.options_for_rerun(MODULES[stored.module].options)
         assert Configuration.of(stored.module, options, ()).params == stored.params, path
         modules.add(stored.module)
-    # No release has this module yet.
-    assert modules == set(MODULES) - {"ingress_filter"}
+    assert modules == set(MODULES)
