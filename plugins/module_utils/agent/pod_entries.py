@@ -144,9 +144,16 @@ def needs_follower(state_dir: StateDir) -> bool:
                 return True
         except StateError as error:
             errors.append(error)
-    if errors and not announces_addresses():
+    if has_lasting_work(state_dir):
+        return True
+    if errors:
         raise errors[0]
-    return announces_addresses()
+    return False
+
+
+def has_lasting_work(state_dir: StateDir) -> bool:
+    """Return whether the service stays without a configuration: for announced addresses, or an opened filter."""
+    return announces_addresses() or is_opened(state_dir)
 
 
 def announces_addresses() -> bool:

@@ -77,6 +77,20 @@ def test_the_service_has_the_pods_and_the_saved_nodes_while_the_follower_is_stop
             wait_until(lambda: not site.node.pod_followers(), "the service has handed over", 30)
 
 
+def test_a_damaged_record_stops_only_its_own_module(site):
+    site.run(egress_nat, entries=[ENTRY])
+    site.run(ingress_filter, entries=[{"ports": [6443], "allow": []}])
+    record = site.agent.folder / "applied/egress_nat.json"
+    content = record.read_bytes()
+    record.write_bytes(b"")
+    with followed(site, sync_period=0.3) as (api, program):
+        api.put(cluster_node(2, NEW_NODE))
+        program.wait(lambda: site.tables().count(NEW_NODE) == 1)
+        assert "chain egress" in site.tables() and program.log.count(f"egress_nat: NOT updated: {record}") == 1
+        record.write_bytes(content)
+        program.wait(lambda: site.tables().count(NEW_NODE) == 2)
+
+
 @pytest.mark.slow
 def test_the_follower_restores_a_table_and_an_announcement(site):
     site.write_all()

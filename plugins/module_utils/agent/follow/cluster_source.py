@@ -23,6 +23,7 @@ from ...runtime_files import (
     write_runtime_file,
 )
 from ...state_dir import FOLLOW
+from ...stored.format import NewerFormatError, StateError
 from ..commit_confirm.confirm import finish_confirmation
 from ..commit_confirm.guard import configurations_in_force
 from ..last_applied import Configuration
@@ -35,7 +36,7 @@ from .followed import FollowedObjects, objects_for
 from .handover import PortHandover
 from .health_checks import identity_of
 from .in_force import ObjectsInForce
-from .loop import Loop
+from .loop import Loop, not_updated
 from .options import FollowOptions
 from .proxy_ports import ProxyPorts
 from .resources import (
@@ -86,6 +87,8 @@ class ClusterSource:
         self._lock_time = 0
         #: When a module of Calico may run again after its failure. The Services do not wait for it.
         self._retry_at: dict[str, float] = {}
+        #: The error of each module whose stored configuration cannot be read. Its rules stay as they are.
+        self._damaged: dict[str, str] = {}
         self._has_proxy = False
         self._conntrack = ConntrackSettings(options.conntrack, options.conntrack_timeouts, log)
 
@@ -95,7 +98,7 @@ class ClusterSource:
         threading.Thread(target=self._handover.run, args=(self._loop.stopped.wait,), daemon=True,
                          name="handover").start()
         self._set_sysctls()
-        configurations = configurations_in_force(self._state_dir)
+        configurations = self._configurations()
         self._watch(configurations)
         self._ports.answer_for_rules(configurations)
         self._share_objects()
@@ -136,16 +139,29 @@ class ClusterSource:
         """Return the objects that the rules of a module have; None for those of its cluster file."""
         return self._in_force.objects_of(configuration.module) or self._saved_objects(configuration)
 
+    def _configurations(self) -> list[Configuration]:
+        """Return those in force, and note the damaged ones. Raises ``NewerFormatError``."""
+        damaged = {}
+
+        def note(module: str, error: StateError) -> None:
+            if isinstance(error, NewerFormatError):
+                raise error
+            damaged[module] = not_updated(error)
+
+        configurations = configurations_in_force(self._state_dir, note)
+        self._damaged = damaged
+        return configurations
+
     def _saved_objects(self, configuration: Configuration) -> Objects | None:
         if not follows_cluster(configuration):
             return None
-        saved = objects_for(configuration, self._followed.read(configurations_in_force(self._state_dir)))
+        saved = objects_for(configuration, self._followed.read(self._configurations()))
         return by_namespace(saved) if saved else None
 
     def _follows_services(self) -> bool:
         """Return whether the node has options for Services. If that is unknown, it may have them."""
         try:
-            return followed_proxy(configurations_in_force(self._state_dir)) is not None
+            return followed_proxy(self._configurations()) is not None or KUBE_PROXY in self._damaged
         except NetfilterError:
             return True
 
@@ -155,7 +171,7 @@ class ClusterSource:
             self._in_force.leave_to_proxy(KUBE_PROXY)
         if had_proxy != self._has_proxy:
             with suppress(NetfilterError):
-                configurations = configurations_in_force(self._state_dir)
+                configurations = self._configurations()
                 # kube-proxy writes none of the rules of a follower that has only those of Calico.
                 if followed_proxy(configurations) or not any(map(follows_cluster, configurations)):
                     self._followed.leave_to_proxy(configurations)
@@ -199,9 +215,9 @@ class ClusterSource:
 
     def _set_sysctls(self) -> None:
         with suppress(NetfilterError):
-            proxy = followed_proxy(configurations_in_force(self._state_dir))
+            proxy = followed_proxy(self._configurations())
             # Without options for Services, the configuration of a running kube-proxy is unknown, and its values stay.
-            if proxy or not self._handover.is_running:
+            if proxy or not (self._handover.is_running or KUBE_PROXY in self._damaged):
                 self._conntrack.apply(proxy.params or {} if proxy else {})
 
     def _has_other_run(self) -> bool:
@@ -243,7 +259,7 @@ class ClusterSource:
                 compare = previous_lock_time not in (0, self._lock_time)
                 self._lock_time = lock_time(self._state_dir)
                 finish_confirmation(self._state_dir)
-                configurations = configurations_in_force(self._state_dir)
+                configurations = self._configurations()
                 self._watch(configurations)
                 self._forget_other_modules()
                 is_loading = not self._store.is_complete(self._kinds.get(KUBE_PROXY, ()))
@@ -255,7 +271,7 @@ class ClusterSource:
                 objects, trigger_times = self._store.take()
                 self._trigger_times += trigger_times
                 # Objects that a run has replaced stay in the file, because its rollback returns to them.
-                has_services = "Service" not in unknown and not is_loading
+                has_services = "Service" not in unknown and not is_loading and KUBE_PROXY not in self._damaged
                 known = {kind: objects[kind] for kind in objects.keys() - unknown}
                 if has_services:
                     self._followed.announce(configurations, known)
@@ -333,8 +349,12 @@ class ClusterSource:
                 break
 
     def _forget_other_modules(self) -> None:
-        """Drop what is known about modules that no longer have a configuration, as after a rollback."""
-        for module in (self._updaters.keys() | self._errors.keys()) - self._kinds.keys() - {""}:
+        """Drop what is known about modules that no longer have a configuration, and report those with a damaged one."""
+        for module, error in self._damaged.items():
+            self._updaters.pop(module, None)
+            self._in_force.note(module, None)
+            self._report(module, error)
+        for module in (self._updaters.keys() | self._errors.keys()) - {*self._kinds, *self._damaged, ""}:
             self._updaters.pop(module, None)
             self._errors.pop(module, None)
             self._retry_at.pop(module, None)

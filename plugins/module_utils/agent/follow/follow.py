@@ -24,7 +24,7 @@ from ...runtime_files import FOLLOW_PODS, FOLLOW_STARTS, is_running, read_runtim
 from ...state_dir import FOLLOW, StateDir
 from .. import pod_unit
 from ..commit_confirm.guard import is_unfinished
-from ..pod_entries import announces_addresses, needs_follower
+from ..pod_entries import has_lasting_work, needs_follower
 from .holder import AddressHolder
 from .kept_module import KeptModule
 from .loop import EventSource, Log, Loop
@@ -93,7 +93,7 @@ def follow_pods(state_dir: StateDir, log: Log) -> None:
     def is_needed() -> bool:
         has_entries = any(module.configuration or module.may_have_other_configuration() for module in modules)
         # A rollback can bring the entries back.
-        return not is_running(FOLLOW) and (has_entries or announces_addresses() or is_unfinished(state_dir))
+        return not is_running(FOLLOW) and (has_entries or has_lasting_work(state_dir) or is_unfinished(state_dir))
 
     with running(FOLLOW_PODS):
         is_replaced = _run(loop, _sources_of_node(loop, modules), is_needed)

@@ -60,7 +60,6 @@ class KeptModule:
     def _adopt(self, configuration: Configuration | None) -> None:
         if configuration != self.configuration:
             self.configuration, self._left = configuration, None
-        if configuration is None:
             self._loop.report(self.name, "")
 
     def update(self, pods: Sequence[LocalPod] | None = None, is_damaged: bool = False) -> str:

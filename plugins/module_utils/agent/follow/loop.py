@@ -24,6 +24,11 @@ from .updater import ModuleUpdater, Updated
 Log = Callable[[str], None]
 
 
+def not_updated(cause: object) -> str:
+    """Return the error of a module. If two sources meet one cause, it is then logged once."""
+    return f"NOT updated: {cause}"
+
+
 class EventSource(Protocol):
     """Something whose changes cause updates. Its threads notify ``Loop.changed``."""
 
@@ -73,9 +78,9 @@ class Loop:
         try:
             updated = updater.update(configuration, objects, compare, pods)
         except (NetfilterError, ValueError) as error:
-            return None, f"NOT updated: {error}"
+            return None, not_updated(error)
         except KeyError as error:
-            return None, f"NOT updated: the last-applied configuration lacks the option {error}. Apply it again"
+            return None, not_updated(f"the last-applied configuration lacks the option {error}. Apply it again")
         if updated and updated.summary:
             self.log(f"{module}: {updated.summary} in {updated.seconds:.2f} s")
         if updated and part:

@@ -14,7 +14,7 @@ import time
 from ...netfilter.errors import NetfilterError
 from ..lock import LockedError
 from .kept_module import KeptModule
-from .loop import Loop
+from .loop import Loop, not_updated
 
 #: Seconds between two looks, and before the next attempt after an error.
 _PERIOD, _RETRY_SECONDS = 0.25, 2.0
@@ -25,7 +25,7 @@ class TableWatch:
 
     def __init__(self, loop: Loop, module: KeptModule) -> None:
         self._loop, self._module, self._part = loop, module, loop.left_parts[module.name]
-        self._next_look = -math.inf
+        self._next_look, self._problem = -math.inf, ""
 
     def start(self) -> None:
         """Bring the rules up to date. The first flush then finds the code and the cluster file loaded."""
@@ -42,13 +42,16 @@ class TableWatch:
         """Restore the rules if they are not those that the last update has left."""
         if time.monotonic() < self._next_look:
             return
+        error, problem = "", ""
         try:
             error = self._look()
         except LockedError:
-            error = ""
-        except (NetfilterError, OSError) as problem:
-            error = f"NOT watched: {problem}"
-            self._loop.report(self._module.name, error)
+            problem = self._problem
+        except (NetfilterError, OSError) as cause:
+            error = problem = not_updated(cause)
+        if problem or (self._problem and self._loop.errors.get(self._module.name) == self._problem):
+            self._loop.report(self._module.name, problem)
+        self._problem = problem
         # All modules look at the same moments, so that the program wakes up only once for them.
         self._next_look = (time.monotonic() + (_RETRY_SECONDS if error else 0)) // _PERIOD * _PERIOD + _PERIOD
 

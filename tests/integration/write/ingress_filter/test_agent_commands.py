@@ -98,6 +98,7 @@ def test_an_opened_filter_stays_open_until_the_next_write(site):
     site.agent.ok("open-filter")
     for command in ("heal", "restore"):
         site.agent.ok(command)
+    assert len(site.node.pod_followers()) == 1
     site.assert_clients(SERVER_PORT, [NEIGHBOUR, NEIGHBOUR6], [])
     assert after_boot(site)[1] == ""
 
