@@ -108,13 +108,17 @@ class Events:
         self._start_pods(pods, host)
 
     def flush(self, host):
-        node = self._nodes[host]
-        self._machines[host].flush()
+        node, machine = self._nodes[host], self._machines[host]
+        had_floating_part = "chain fip-" in machine.network.exec("nft", "list", "chains")
+        machine.flush()
         node.rules, node.is_flushed = Rules(), node.stored != Rules()
         if node.follower == "running":
             node.restore()
-        elif not node.follower:
-            node.rules = Rules(ingress=node.stored.ingress)
+        else:
+            # The service for pods runs each module again that has lost a part of the table nodenet.
+            node.rules = Rules(ingress=node.stored.ingress, egress=node.stored.egress)
+            if had_floating_part:
+                node.rules = node.rules._replace(floating=node.stored.floating, named=node.stored.named)
 
     def heal(self, host):
         self._machines[host].system.exec("systemctl", "start", "nodenet-heal.service")

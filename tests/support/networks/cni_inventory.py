@@ -176,7 +176,8 @@ class Inventory:
 
     @property
     def needs_service(self) -> bool:
-        return any(entry.is_by_name or entry.announce for entry in (*self.mappings, *self.egress))
+        return bool(self.egress) or any(entry.is_by_name or entry.announce or entry.outgoing or entry.ports
+                                        for entry in self.mappings)
 
     def modules_with_entries(self) -> set[str]:
         return {module for module, arguments in self._with_lists().items() if arguments[_LISTS[module]]}

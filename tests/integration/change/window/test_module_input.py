@@ -66,6 +66,8 @@ def test_entries_need_no_cluster_and_no_switch(stack: ExitStack, tmp_path: Path,
     assert not site.write(nodenet_plan=site.plan).ok().changed()
 
     assert "Services are not checked" in site.fleet.playbook("verify").ok().flat
+    # The service would restore the table.
+    site.fleet.nodes["node1"].kill_pod_followers()
     site.fleet.nodes["node1"].exec("nft", "flush", "table", "ip", "nodenet")
     site.fleet.playbook("verify").failed("1 differ")
     site.write().ok()

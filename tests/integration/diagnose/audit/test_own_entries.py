@@ -148,11 +148,11 @@ def followed(agent):
         write_options(agent, certificates, sync_period=600)
         with follower(agent) as program:
             program.wait_for_update()
-            yield own, audit
+            yield own, audit, program
 
 
 def test_pods_come_and_go_on_a_followed_node(nft_agent):
-    with followed(nft_agent) as (own, audit):
+    with followed(nft_agent) as (own, audit, program):
         for number in range(30, 34):
             own.start_pod(f"billing/job-{number}", f"10.244.1.{number}")
             assert not audit()
@@ -161,8 +161,9 @@ def test_pods_come_and_go_on_a_followed_node(nft_agent):
         own.start_pod("billing/new", NEW)
         own.end_pod("billing/api")
         assert not audit() and NEW in own.tables() and BILLING not in own.tables()
-        own.node.exec("nft", "delete table ip nodenet")
-        assert "missing" in audit()
+        with program.paused():
+            own.node.exec("nft", "delete table ip nodenet")
+            assert "missing" in audit()
 
 
 @pytest.mark.slow
