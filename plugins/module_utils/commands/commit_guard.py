@@ -21,7 +21,7 @@ from ..agent.commit_confirm.guard import ArmedGuard
 from ..agent.commit_confirm.history import History, describe_later, last_outcome, status, why_not_armed
 from ..agent.commit_confirm.steps import diff_steps
 from ..agent.installed_agent import check_agent
-from ..agent.lock import locked
+from ..agent.lock import keep_only, locked
 from ..messages import join_first
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.process import run_to_completion
@@ -110,6 +110,8 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
         rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
         for note in _tell_rollbacks(options):
             warn(f"the node has rolled back run {note.run_id} by itself: {note.reason}.")
+        # The rules of many Services take seconds to read. A rollback gives the entries the pods of its own time.
+        keep_only(())
         check_guard(state_dir, agent)
         new = arm(state_dir, options.run, options.timeout, agent, options.controller, options.lock_timeout)
         return {"changed": True, "guard": new.as_result(state_dir)}

@@ -12,7 +12,6 @@ import time
 
 from ...netfilter.errors import NetfilterError
 from ...state_dir import StateDir
-from ..lock import keep_only
 from . import clock, guard, runs, timer
 from .confirm import remove_guard_files
 from .guard import ArmedGuard
@@ -25,8 +24,6 @@ def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: 
     """Take a snapshot and start the timer. No guard may be armed. Raises ``NetfilterError``."""
     guard.check_recorded(state_dir)
     remove_guard_files(state_dir)
-    # A rollback gives the entries the pods that the node has by then.
-    keep_only(())
     earlier, snapshot = runs.read(state_dir), take_snapshot(state_dir, lock_timeout)
     write_snapshot(state_dir, snapshot, guard.SNAPSHOT)
     now = time.time()

@@ -33,7 +33,7 @@ class _Patience(NamedTuple):
 _PATIENCE = {
     Purpose.GUARDED_WRITE: _Patience(0.5, "writes for the run that is to be rolled back"),
     Purpose.OTHER: _Patience(1.5, "has not begun to write, and is in the way of the rollback"),
-    Purpose.ONE_MODULE: _Patience(1.5, "or the service for pods is in the way of the rollback"),
+    Purpose.ONE_MODULE: _Patience(1.5, "updates an entry, and is in the way of the rollback"),
     Purpose.ROLLBACK: _Patience(30, "is rolling back too"),
 }
 
@@ -78,19 +78,21 @@ class Blockers:
         patience, idle_limit = _PATIENCE[purpose], idle_seconds()
         if self._holder != (oldest.pid, oldest.started, purpose):
             self._holder, self._since, self._worked = (oldest.pid, oldest.started, purpose), now, now
-            self._tell(f"waiting for {path}: {holder_name(self._state_dir)} {patience.description}. It is ended "
+            self._tell(f"waiting for {path}: {self._name(purpose)} {patience.description}. It is ended "
                        f"in {patience.factor * idle_limit:g} seconds at the latest")
         self._note_work(tree(is_holder), now)
         if now - self._since >= patience.factor * idle_limit or now - self._worked >= idle_limit:
-            self._end(is_holder)
+            self._end(is_holder, self._name(purpose))
 
     def _note_work(self, members: Sequence[Process], now: float) -> None:
         earlier_cpu, self._cpu = self._cpu, sum(member.cpu for member in members)
         if self._cpu != earlier_cpu or any(member.state == "R" for member in members):
             self._worked = now
 
-    def _end(self, is_holder: Callable[[Process], bool]) -> None:
-        name = holder_name(self._state_dir)
+    def _name(self, purpose: Purpose) -> str:
+        return "the service for pods" if purpose is Purpose.ONE_MODULE else holder_name(self._state_dir)
+
+    def _end(self, is_holder: Callable[[Process], bool], name: str) -> None:
         if killed := kill_tree(is_holder):
             # A killed tool can still complete a transaction, so the lock is not taken from it.
             self._tell(f"{name} has not released the lock. Killed {_names(killed)}; the rollback begins when the "

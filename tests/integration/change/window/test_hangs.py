@@ -140,14 +140,18 @@ def test_the_controller_ends_the_writer_only_of_the_run_that_it_rolls_back(nft_a
 
 
 @pytest.mark.slow
-def test_a_guard_ends_a_stopped_program_that_has_not_written(nft_agent: Agent) -> None:
+@pytest.mark.ci
+@pytest.mark.parametrize(("lock", "name", "text"), [
+    ("locked", "follow", "follow (pid {}) has not begun to write"),
+    ("module_locked", "egress_nat", "the service for pods updates an entry")], ids=["node", "module"])
+def test_a_guard_ends_a_stopped_program_that_has_not_written(nft_agent: Agent, lock, name, text) -> None:
     agent = nft_agent
     agent.armed()
     run(agent, **NEW)
     expire(agent)
     program = ("import os, signal, sys\n"
-               f"from {locked.__module__} import StateDir, locked\n"
-               "with locked(StateDir(sys.argv[1]), 'follow'): os.kill(os.getpid(), signal.SIGSTOP)")
+               f"from {locked.__module__} import StateDir, {lock}\n"
+               f"with {lock}(StateDir(sys.argv[1]), {name!r}): os.kill(os.getpid(), signal.SIGSTOP)")
     with subprocess.Popen([sys.executable, "-c", program, agent.folder],
                           env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}) as stopped:
         try:
@@ -156,7 +160,7 @@ def test_a_guard_ends_a_stopped_program_that_has_not_written(nft_agent: Agent) -
             assert stopped.wait(60) == -signal.SIGKILL
         finally:
             stopped.kill()
-    assert f"follow (pid {stopped.pid}) has not begun to write" in log
+    assert text.format(stopped.pid) in log
     assert "KUBE-" not in str(everything(agent.node))
 
 
