@@ -6,8 +6,11 @@
 from __future__ import annotations
 
 import json
+import os
+import signal
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 from support.fakes.programs import running
 from support.networks.addressed_node import BILLING, ENTRY, MAIL, MAPPING, OWN, PARTNER, addressed_node
@@ -79,6 +82,9 @@ def test_the_part_of_a_module_that_did_not_write_stays(site):
     site.write_all()
     arm(site)
     site.run(egress_nat, entries=[{**ENTRY, "to": ["203.0.113.0/24"]}], guard="run-1")
+    # The service would restore the chain, and the rollback would start one that was killed.
+    with locked(site.agent.state, None):
+        os.kill(*site.node.pod_followers(), signal.SIGSTOP)
     site.node.exec("nft", "flush chain ip nodenet fip-outgoing")
     roll_back(site)
     assert (site.seen_as("billing/api"), site.seen_as("mail/smtp-0")) == (PARTNER, OWN)
