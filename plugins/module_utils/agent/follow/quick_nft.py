@@ -20,7 +20,7 @@ from ...netfilter.kernel.nft import Nft
 from ...netfilter.kernel.table_outline import count_objects, read_outline
 from ...netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES, TABLE
 
-#: With more chains and sets on the node, a write through a copy is the faster one.
+#: With more chains and sets on the node, nft is faster on a copy.
 _MANY_OBJECTS = 3000
 
 
@@ -35,6 +35,8 @@ class QuickNft(Nft):
         if outline is None:
             return None
         prefix = PREFIXES[INGRESS_MODULE]
+        if outline.part(prefix) is None and count_objects() <= _MANY_OBJECTS:
+            return super().list_table(family, name)
         chains, sets = ([own for own in names if not own.startswith(prefix)]
                         for names in (outline.chains, outline.named_sets()))
         # What is left of the filter keeps a plan from deleting the table.

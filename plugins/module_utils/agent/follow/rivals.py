@@ -23,7 +23,7 @@ from ...node_state.parts.network import Network
 from ...reconcile.own_table.other_holders import other_holders
 
 #: Seconds between two questions for an address for which another machine answers.
-_ASKING_PAUSE = 1.0
+_ASKING_PAUSE = 2.0
 
 
 class RivalWatch:
