@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import functools
 import os
+import random
 from collections import Counter
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
 
 from hypothesis import HealthCheck, settings
 
@@ -20,11 +21,20 @@ SECONDS = 300 + 2 * EXAMPLES
 
 #: How many examples each test has run.
 counts: Counter[str] = Counter()
+_Case = TypeVar("_Case")
 
 
 def sample_size(usual: int, fuzzing: int) -> int:
     """Return the number of seeds or rounds of a test that has the marker ``seeded``."""
     return fuzzing if LONG else usual
+
+
+def sample(cases: Iterable[_Case], size: int) -> list[_Case]:
+    """Return a seeded sample of the cases of a test that has the marker ``seeded``; all cases in ``make fuzz``."""
+    listed = list(cases)
+    if LONG or len(listed) <= size:
+        return listed
+    return [listed[position] for position in sorted(random.Random(0).sample(range(len(listed)), size))]
 
 
 def fuzzed(share: float = 1) -> Callable[[Callable[..., None]], Callable[..., None]]:
