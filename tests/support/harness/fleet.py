@@ -17,7 +17,7 @@ from support.harness.playbooks import PlaybookRun, run_playbook, state_dir, writ
 from support.samples.builders import endpoint_slice, service
 
 TOP = Path(__file__).resolve().parents[3]
-_SETTINGS = {"ANSIBLE_PIPELINING": "True", "ANSIBLE_CALLBACK_RESULT_FORMAT": "yaml"}
+SETTINGS = {"ANSIBLE_PIPELINING": "True", "ANSIBLE_CALLBACK_RESULT_FORMAT": "yaml"}
 
 
 class Fleet:
@@ -66,7 +66,7 @@ class Fleet:
 
     def run(self, playbook: str, *options: str, **variables: Any) -> PlaybookRun:
         """Run any playbook."""
-        return run_playbook(self.folder, playbook, "--forks=20", *options, environment=_SETTINGS, **variables)
+        return run_playbook(self.folder, playbook, "--forks=20", *options, environment=SETTINGS, **variables)
 
 
 def make_nodes(names: Sequence[str], backend: str = "nft") -> dict[str, Node]:
