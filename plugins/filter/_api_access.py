@@ -9,9 +9,6 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..module_utils.cluster.api_client import without_credentials
-from ..module_utils.cluster.file import ClusterFileError
-from ..plugin_utils.common.cluster.kubeconfig import read_context
 from ..plugin_utils.common.terminal import show_warning
 
 
@@ -21,6 +18,11 @@ def api_access(path: str, context: str = "") -> dict[str, str]:
     ``path``: can be a list as in ``KUBECONFIG``. ``context``: by default the current one.
     Raises ``AnsibleFilterError``, whose message never quotes the file.
     """
+    # Ansible imports all filters of the collection when it needs one.
+    from ..module_utils.cluster.api_client import without_credentials
+    from ..module_utils.cluster.file import ClusterFileError
+    from ..plugin_utils.common.cluster.kubeconfig import read_context
+
     try:
         selected = read_context(path, context)
         ca = selected.content("certificate-authority")

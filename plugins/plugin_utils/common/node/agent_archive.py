@@ -10,6 +10,7 @@ import functools
 import hashlib
 import io
 import json
+import marshal
 import os
 import zipfile
 import zlib
@@ -17,6 +18,7 @@ from collections.abc import Iterator
 
 from ....module_utils.code_archive import PACKAGE
 from ....module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
+from ..code_cache import cached_bytes
 from ..files import COLLECTION
 from ..run_store import once_per_run
 
@@ -55,29 +57,39 @@ def agent_archive() -> tuple[bytes, str]:
 
     The files are not compressed, because that is quicker, and the archive becomes smaller if it is compressed whole.
     """
+    files = sorted(_files())
+    with open(__file__, "rb") as this_file:
+        # Later versions of marshal's format depend on reference counts.
+        data = cached_bytes("archive", marshal.dumps([this_file.read(), files], 2), lambda: _packed(files))
+    return data, hashlib.sha256(data).hexdigest()
+
+
+def _packed(files: list[tuple[str, bytes]]) -> bytes:
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w") as archive:
-        for name, data in sorted(_files()):
+        for name, data in files:
             entry = zipfile.ZipInfo(name, _EPOCH)
             entry.external_attr = 0o644 << 16
             archive.writestr(entry, data)
-    data = _SHEBANG + out.getvalue()
-    return data, hashlib.sha256(data).hexdigest()
+    return _SHEBANG + out.getvalue()
 
 
 def archive_sha256() -> str:
     """Return the hash of the archive of this run. All its tasks use one archive, even if a file is edited meanwhile."""
-    return once_per_run("code hash", (), lambda _name: hashlib.sha256(_of_run()).hexdigest())
+    return once_per_run("code hash", (), lambda _name: _of_run()[1])
 
 
 def archive_as_text() -> str:
     """Return the archive of this run in the form for the module ``_run_code``."""
-    return once_per_run("code as text", (),
-                        lambda _name: base64.b64encode(zlib.compress(_of_run())).decode())
+    def as_text(_name: str) -> str:
+        data, sha256 = _of_run()
+        return base64.b64encode(cached_bytes("archive.zlib", sha256.encode(), lambda: zlib.compress(data))).decode()
+
+    return once_per_run("code as text", (), as_text)
 
 
-def _of_run() -> bytes:
-    return once_per_run("code", (), lambda _name: agent_archive()[0])
+def _of_run() -> tuple[bytes, str]:
+    return once_per_run("code", (), lambda _name: agent_archive())
 
 
 def _files() -> Iterator[tuple[str, bytes]]:
@@ -91,5 +103,5 @@ def _files() -> Iterator[tuple[str, bytes]]:
             for name in names:
                 # Editors leave hidden files with the same suffix.
                 if name.endswith(".py") and not name.startswith("."):
-                    with open(os.path.join(folder, name), "rb") as file:
+                    with open(os.path.join(folder, name), "rb", buffering=0) as file:
                         yield f"{PACKAGE}{folder.removeprefix(_PLUGINS)}/{name}", file.read()

@@ -12,7 +12,7 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
-import yaml
+from ansible.module_utils.common.yaml import yaml_load
 from ansible.release import __version__ as ansible_version
 
 from ..files import COLLECTION, make_report_folder, write_private
@@ -76,5 +76,5 @@ def collection_version() -> str:
     with suppress(OSError):
         return str(json.loads((COLLECTION / "MANIFEST.json").read_text())["collection_info"]["version"])
     with suppress(OSError):
-        return str(yaml.safe_load((COLLECTION / "galaxy.yml").read_text())["version"])
+        return str(yaml_load((COLLECTION / "galaxy.yml").read_text())["version"])
     return "unknown"

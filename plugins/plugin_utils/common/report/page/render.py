@@ -6,14 +6,16 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, MutableMapping, Sequence
 from functools import cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from jinja2 import Environment, FileSystemLoader, StrictUndefined
+import jinja2
+from jinja2 import Environment, FileSystemLoader, StrictUndefined, Template
 
+from ...code_cache import cached_code
 from ..changes import format_changes
 from ..groups import Group, ModuleResult
 from ..host_ranges import compact_hosts
@@ -37,6 +39,15 @@ class _Module(NamedTuple):
     tables: Mapping[str, Sequence[ChangedChain]]
     #: Number of changed chains that are left out.
     omitted: int
+
+
+class _CachingTemplates(FileSystemLoader):
+    def load(self, environment: Environment, name: str, names: MutableMapping[str, Any] | None = None) -> Template:
+        source, path, is_current = self.get_source(environment, name)
+        # The code also depends on the options and filters of the environment.
+        sources = [jinja2.__version__, source, *((_FOLDER / file).read_bytes() for file in ("render.py", "text.py"))]
+        code = cached_code(name, path, ascii(sources).encode(), lambda: environment.compile(source, name, path))
+        return Template.from_code(environment, code, names or {}, is_current)
 
 
 def render_page(page: Page) -> str:
@@ -65,7 +76,7 @@ def render_template(template: Path, **values: Any) -> str:
 @cache
 def _environment(folder: Path) -> Environment:
     """Return the environment for the templates of a folder. It compiles each of them once."""
-    environment = Environment(loader=FileSystemLoader([folder, _FOLDER]), autoescape=True, trim_blocks=True,
+    environment = Environment(loader=_CachingTemplates([folder, _FOLDER]), autoescape=True, trim_blocks=True,
                               undefined=StrictUndefined, lstrip_blocks=True, finalize=show_invisible)
     environment.filters.update(hosts=compact_hosts, percent=format_percent, with_code=with_code)
     environment.globals.update(draw_diagram=draw_diagram, outcome_name=outcome_name, describe_effects=describe_effects,
