@@ -6,6 +6,7 @@
 ``DrivenFleet`` is a ``Fleet``, and ``drive`` is ``run_playbook``. Ansible reads the inventory, the options and the
 task files as usual, and the nodes run the real code of the archive, with real guards and agents. Only two things are
 replaced (``role_process.py``): no task gets a process of its own, and no module of the collection is packed and sent.
+The files of the collection are parsed once for all runs.
 
 So the hosts take each step one after the other. Use a play for what needs several hosts at the same moment, for signals
 to the controller, for how the code reaches a node, and for settings that Ansible reads when it is imported.

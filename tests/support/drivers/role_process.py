@@ -25,13 +25,14 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
-from typing import Any, NoReturn
+from typing import Any, ClassVar, NoReturn
 
 import ansible.constants as C
 from ansible.cli.playbook import PlaybookCLI
 from ansible.errors import AnsibleConnectionFailure
 from ansible.executor.process.worker import WorkerProcess
 from ansible.module_utils import basic
+from ansible.parsing.dataloader import DataLoader
 from ansible.plugins import loader, strategy
 from ansible.utils.path import cleanup_tmp_file
 
@@ -68,6 +69,26 @@ def _enter(namespace: str) -> None:
     with open(f"/run/netns/{namespace}", "rb") as file:
         if _LIBC.setns(file.fileno(), 0) != 0:
             raise OSError(ctypes.get_errno(), f"setns {namespace}")
+
+
+class _Command(PlaybookCLI):
+    """``ansible-playbook`` with the files of the collection already parsed."""
+
+    #: By real path. A run gets each of them once, because it may change it.
+    parsed: ClassVar[dict[str, Any]] = {}
+
+    def _play_prereqs(self) -> tuple[Any, ...]:
+        files, *others = super()._play_prereqs()
+        load = files.load_from_file
+
+        def load_parsed(path: str, *arguments: Any, **options: Any) -> Any:
+            real_path = os.path.realpath(files.path_dwim(path))
+            if options.get("trusted_as_template") and real_path in self.parsed:
+                return self.parsed.pop(real_path)
+            return load(path, *arguments, **options)
+
+        files.load_from_file = load_parsed
+        return files, *others
 
 
 class _InlineWorker(WorkerProcess):
@@ -184,10 +205,10 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
         os.chdir(folder)
         os.environ.clear()
         os.environ.update(environment)
-        # The server removes both folders.
+        # The server removes its own temporary folder, and that of the run.
         atexit.unregister(cleanup_tmp_file)
         try:
-            PlaybookCLI.cli_executor(argv)
+            _Command.cli_executor(argv)
         except SystemExit as stop:
             code = int(stop.code or 0)
         begun = _plugin("plugin_utils.change.journal.records").BatchBegun
@@ -203,18 +224,20 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
         os._exit(code)
 
 
-def _import_all() -> None:
-    """Do the imports that each run would repeat."""
+def _load_ansible() -> None:
     loader.init_plugin_loader()
     warnings.filterwarnings("ignore", "AnsibleCollectionFinder has already been configured")
     # Not the vars plugins: Ansible would take them for set up, and read no host_vars and group_vars.
-    for plugins in (loader.shell_loader, loader.become_loader, loader.callback_loader, loader.inventory_loader,
-                    loader.strategy_loader):
+    for plugins in (loader.connection_loader, loader.shell_loader, loader.become_loader, loader.callback_loader,
+                    loader.inventory_loader, loader.strategy_loader, loader.cache_loader):
         list(plugins.all(class_only=True))
     for name in ("plugins.filter.core", "plugins.filter.mathstuff", "plugins.test.core", "plugins.test.files",
                  "plugins.action.normal", "module_utils._internal._json._profiles._module_legacy_c2m",
                  "module_utils._internal._json._profiles._module_legacy_m2c"):
         importlib.import_module(f"ansible.{name}")
+
+
+def _load_collection() -> None:
     top = Path(importlib.import_module(_PLUGINS).__path__[0])
     sys.modules[_SUMMARY] = None
     for package in ("common", "change", "preview"):
@@ -222,11 +245,25 @@ def _import_all() -> None:
             with suppress(ModuleNotFoundError):
                 _plugin(".".join(path.relative_to(top).with_suffix("").parts))
     del sys.modules[_SUMMARY]
-    archives = _plugin("plugin_utils.common.node.agent_archive")
-    archive = _plugin("module_utils.code_archive").CodeArchive(archives.agent_archive()[0])
+    for pattern in ("roles/*/*/*.yml", "playbooks/*.yml", "playbooks/tasks/*.yml"):
+        for path in top.parent.glob(pattern):
+            _Command.parsed[str(path.resolve())] = DataLoader().load_from_file(str(path), unsafe=True,
+                                                                               trusted_as_template=True)
+    report = Path(_plugin("plugin_utils.change.report.write").__file__).parent
+    templates = _plugin("plugin_utils.common.report.page.render")._environment(report)
+    for name in templates.list_templates(["j2"]):
+        templates.get_template(name)
+
+
+def _load_archive() -> Any:
+    """Import the code for nodes from its archive, and return that."""
+    data = _plugin("plugin_utils.common.node.agent_archive").agent_archive()[0]
+    archive = _plugin("module_utils.code_archive").CodeArchive(data)
+    archive.bytecode.update(_plugin("module_utils.kept_code").read_bytecode(archive.sha256))
     archive.install()
     for name in archive._paths:
         importlib.import_module(name)
+    return archive
 
 
 def _serve() -> None:
@@ -234,12 +271,17 @@ def _serve() -> None:
     os.dup2(2, 1)
     # Runs are short, and the garbage collector would copy the memory of each fork.
     gc.disable()
-    _import_all()
+    _load_ansible()
+    _load_collection()
+    archive, kept_code = _load_archive(), _plugin("module_utils.kept_code")
     strategy.WorkerProcess = _InlineWorker
     _Transport()
     gc.freeze()
     own_folder = C.DEFAULT_LOCAL_TMP
     while request := _FROM_TEST.readline():
+        # The module _run_code would leave this for guards and agents.
+        if not Path(kept_code.FOLDER, kept_code._bytecode_name(archive.sha256)).exists():
+            kept_code.keep_bytecode(archive.sha256, archive.bytecode)
         C.DEFAULT_LOCAL_TMP = tempfile.mkdtemp(dir=own_folder)
         if not (child := os.fork()):
             _run(**json.loads(request))

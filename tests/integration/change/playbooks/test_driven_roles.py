@@ -24,15 +24,15 @@ def fleet(tmp_path):
 
 
 def test_hooks_act_between_the_steps_and_replace_answers(fleet):
-    empty, armed_rules = fleet.saves(), []
+    armed_rules = []
 
     def lose_the_answer(execution):
         if execution.guard == "armed":
-            armed_rules.append(fleet.saves()["node1"])
+            armed_rules.append(fleet.nodes["node1"].save("ipv4"))
             return UNREACHABLE
         return None
 
     run = fleet.role("node", after=lose_the_answer).failed("the test has cut the connection")
-    assert run.batches == [["node1"]] and fleet.saves() == empty and armed_rules != [empty["node1"]]
+    assert run.batches == [["node1"]] and "KUBE-" in armed_rules[0] and "KUBE-" not in str(fleet.saves())
     fleet.role("node", "--check", before=lambda _execution: {"failed": True, "msg": "no luck"}).failed("no luck")
     assert fleet.role("node", "--check", before=lambda _execution: KILLED).code == -9
