@@ -13,14 +13,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..messages import short_repr
 from ..netfilter.rules.addresses import family_of, parse_address, parse_network
-from ..reconcile.context import RunContext
 from ..reconcile.states import KEPT_INSIDE
 from .lenient import list_or_empty, mappings_among, value_at
 from .node_annotations import NODE_ANNOTATIONS
+
+if TYPE_CHECKING:
+    from ..reconcile.context import RunContext
 
 
 class ClusterAddresses(NamedTuple):

@@ -31,7 +31,7 @@ from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK, Network
 from ..pods.local import LOCAL_PODS
-from ..reconcile.outlook_fields import CausedPart, FoundCauses, FoundUse, PatchCause
+from ..reconcile.outlook_fields import DRIFT, OPTION, STATE, CausedPart, FoundCauses, FoundUse, PatchCause
 from ..reconcile.result import ModuleEdits
 from ..reconcile.use import LostRow, find_use
 from ..reconcile.whole_run import WholeRun
@@ -45,7 +45,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import ANY, Ranges, RangesIndex, intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, entries_in, plans_on
-from .patches import DRIFT, OPTION, STATE, WITH_OBJECTS, ModuleHistory, Patch, cached_sha256, in_order
+from .patches import WITH_OBJECTS, ModuleHistory, Patch, cached_sha256, in_order
 from .service_losses import service_losses
 
 #: After so many seconds, no effect gets a cause.

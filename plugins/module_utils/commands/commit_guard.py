@@ -29,7 +29,8 @@ from ..option_table import option
 from ..reconcile.failure import ReconcileError
 from ..reconcile.states import check_numbers
 from ..stored.format import StateError
-from .node_agent import AgentOptions, install
+from .agent_options import AgentOptions
+from .node_agent import install
 from .pod_service import follow_pods_if_needed
 
 Result = dict[str, Any]

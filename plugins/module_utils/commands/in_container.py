@@ -21,7 +21,8 @@ from ..agent.healing.markers import MarkerCheck
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import recorded_params
 from ..agent.pod_entries import with_present_markers
-from ..expectations.reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, translator
+from ..expectations.reasons import Reasons, translator
+from ..expectations.results import BY_FLOATING_IP, BY_SERVICE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.from_kernel import KernelState
 from ..reconcile.all_rules import read_all_rules

@@ -11,7 +11,6 @@ import os
 import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import cached_property
 from typing import Any
 
 from ..agent.commit_confirm import guard, runs
@@ -24,14 +23,13 @@ from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..agent.lock import locked
 from ..agent.opened_filter import note_closed
 from ..agent.pod_entries import names_pods, pod_configurations
-from ..option_table import OptionTable, option
+from ..option_table import option
 from ..reconcile.owner import SERVICE_MODULE
 from ..runtime_files import is_running
 from ..state_dir import (
     AGENT,
     APPLIED,
     CACHE,
-    DEFAULT_PATH,
     FOLLOW,
     GUARD,
     LOCALNET,
@@ -44,24 +42,10 @@ from ..state_dir import (
 )
 from ..stored.format import StateError
 from ..system.end_state import ABSENT
+from .agent_options import AgentOptions
 
 #: Number of agents that are kept. A running agent may still load parts of itself from an older file.
 _KEPT_AGENTS = 2
-
-
-@dataclass(frozen=True)
-class AgentOptions(OptionTable):
-    """The options of modules that install the node agent. The doc fragment ``agent`` describes them."""
-
-    state_dir: str = option("path", DEFAULT_PATH)
-    #: The agent, by default the archive from which the module runs. The states that install it require its hash.
-    agent: str = option("path")
-    agent_sha256: str = option("str")
-
-    @cached_property
-    def directory(self) -> StateDir:
-        """The state directory. Raises ``StateError``."""
-        return StateDir(self.state_dir)
 
 
 @dataclass(frozen=True)

@@ -19,12 +19,10 @@ from ..agent.last_applied import cluster_options, is_exported, with_present_obje
 from ..agent.last_input import last_objects, objects_of, recorded_params
 from ..agent.option_changes import earlier_values
 from ..cluster.input import with_one_file
+from ..reconcile.outlook_fields import DRIFT, LISTS, OBJECTS, OPTION, PATCH_KINDS, STATE, UNRECORDED
 from ..state_dir import CACHE_SUFFIX, StateDir
 from .joint_plans import ModuleRun
 
-#: The kinds of patches, in their order. ``UNRECORDED`` has all steps but the options, if the old objects are unknown.
-DRIFT, UNRECORDED, OBJECTS, STATE, OPTION, LISTS = _ORDER = ("drift", "unrecorded", "objects", "state", "option",
-                                                             "lists")
 WITH_OBJECTS = (UNRECORDED, OBJECTS, LISTS)
 
 
@@ -116,4 +114,4 @@ class ModuleHistory:
 def in_order(histories: Sequence[ModuleHistory]) -> list[Patch]:
     """Return the patches of all modules."""
     return sorted((patch for history in histories for patch in history.patches()),
-                  key=lambda patch: _ORDER.index(patch.kind))
+                  key=lambda patch: PATCH_KINDS.index(patch.kind))

@@ -8,15 +8,12 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from typing import Any
 
 from ..agent.commit_confirm.agent_check import AgentCheckError, check_once
 from ..agent.installed_agent import agent_path
-from ..agent.last_applied import MODULE_ORDER
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
 from ..netfilter.errors import NetfilterError
-from ..option_table import option
 from ..reconcile.owner import SERVICE_MODULE
 from ..state_dir import APPLIED, FOLLOW
 from ..stored.format import StateError
@@ -27,6 +24,7 @@ from ..system.system_change import AGENT
 from ..system.unit_texts import FILTER, FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
 from ..system.units import SystemdUnits, service_manager, show_units
 from . import node_agent
+from .agent_options import PersistOptions
 from .pod_service import follow_pods_if_needed
 from .stored_services import forget_services
 
@@ -39,24 +37,6 @@ _AGENT_CHANGES = {"present": "the node agent of this version is installed",
                   "absent": "the node agent and its data are removed",
                   "forgotten": "last-applied configurations are deleted"}
 _LISTED = {"present": "this version is installed", "absent": "removed", "forgotten": "stops restoring rules"}
-
-
-@dataclass(frozen=True)
-class PersistOptions(node_agent.AgentOptions):
-    """The options of the module ``_persist_rules``."""
-
-    state: str = option("str", "present",
-                        choices=["present", "absent", "forgotten", "stopped", "started", "with_follow",
-                                 "without_follow"])
-    modules: Sequence[str] = option("list", list(MODULE_ORDER), elements="str", choices=list(MODULE_ORDER))
-    units: str = option("str", "auto", choices=["auto", "always", "never"])
-    unit_dir: str = option("path", "/etc/systemd/system")
-    heal: bool = option("bool", True)
-    heal_interval: int = option("int", 30)
-    timeout: int = option("int", 600)
-    python: str = option("str", "")
-    #: The user leaves the Services to kube-proxy.
-    leave_to_owner: bool | None = option("bool")
 
 
 def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -> dict[str, Any]:

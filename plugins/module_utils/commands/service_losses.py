@@ -19,7 +19,7 @@ from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.outlook_fields import MissingService, ServiceLosses
-from ..trace.compare.frontends import FrontendChange
+from ..trace.compare.kinds import FrontendChange
 from ..trace.compare.traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS, row_key
 
 _Change = Mapping[str, Any]

@@ -416,8 +416,8 @@ def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
         from . import prepare_node
         return prepare_node.PrepareOptions, prepare_node.run, (with_diff,)
     if module == "persist_rules":
-        from . import persist_rules
-        return persist_rules.PersistOptions, persist_rules.run, (with_diff,)
+        from . import agent_options, persist_rules
+        return agent_options.PersistOptions, persist_rules.run, (with_diff,)
     if module == "node_agent":
         from . import node_agent
         return node_agent.NodeAgentOptions, node_agent.run, ()

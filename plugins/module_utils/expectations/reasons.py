@@ -19,8 +19,8 @@ from ..trace.model.packets import Branch, Step
 from ..trace.model.ranges import Ranges, intersect
 from ..trace.model.rules import ACCEPT, DNAT, NOTRACK, REJECT, SNAT, UNKNOWN
 from ..trace.model.values import network_ranges
+from .results import BY_FLOATING_IP, BY_SERVICE
 
-BY_SERVICE, BY_FLOATING_IP = "the Service", "the floating IP"
 NO_ENDPOINTS = "the Service has no ready endpoints"
 NO_LOCAL_ENDPOINTS = "the traffic policy is Local, and the node has no ready endpoint"
 _SOURCE_RANGES = "the client is not in loadBalancerSourceRanges"

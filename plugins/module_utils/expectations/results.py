@@ -21,6 +21,8 @@ from .trials.records import EntryTargets, ExpectedTrial, Tally, TrialSet, TrialT
 EXPECTED = "expectations"
 #: The key of the number of entries whose real connections can begin on the node, or enter it from outside.
 TRIABLE = "triable"
+#: What has translated a connection.
+BY_SERVICE, BY_FLOATING_IP = "the Service", "the floating IP"
 
 
 class RequestedEntry(NamedTuple):

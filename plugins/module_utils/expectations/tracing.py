@@ -14,7 +14,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, table_name
 from ..netfilter.sockets import Listener
 from ..reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS, FamilyRules
-from ..trace.compare.surroundings import PodPlace
+from ..trace.compare.kinds import PodPlace
 from ..trace.evaluate.address_sets import SetConnector, divided
 from ..trace.evaluate.connection import Exchange, sender
 from ..trace.evaluate.later_packets import common_ways
@@ -40,8 +40,8 @@ from .bridges import absent_pods, hairpin_stop, unseen_pods
 from .connections import ExpectedConnection
 from .expectation import NODES, PODS, as_address
 from .layout import ClusterLayout, of_family
-from .reasons import BY_FLOATING_IP, BY_SERVICE, Reasons, leaves_with_floating_ip, translator
-from .results import Arrival, BothSides, Fate, Handover, Target, Way
+from .reasons import Reasons, leaves_with_floating_ip, translator
+from .results import BY_FLOATING_IP, BY_SERVICE, Arrival, BothSides, Fate, Handover, Target, Way
 
 #: No further trace begins after so many seconds.
 TIME_LIMIT = 60

@@ -16,9 +16,10 @@ from typing import Any, TypeVar
 from ..files.content import NO_MEMORY, IncompleteOutput, InputError, InputFile, check_not_redacted, read_text
 from ..files.terminal import is_bare_command, is_terminal_line, skipped_note
 from ..messages import one_line, short_repr
+from ..netfilter.backend_names import BACKENDS, LEGACY, NFT
 from ..netfilter.errors import BackendError, SaveFormatError
 from ..netfilter.kernel.backend import IptablesTools
-from ..netfilter.kernel.iptables import BACKENDS, LEGACY, NFT, base_name
+from ..netfilter.kernel.iptables import base_name
 from ..netfilter.model import FAMILIES, CurrentSet
 from ..netfilter.nftables.model import NFT_FAMILIES
 from ..netfilter.rules.save_format import Dump, native_table_in

@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ..netfilter.kernel.backend import AUTO, IptablesTools, backends_to_read, find_tools
+from ..netfilter.backend_names import AUTO
+from ..netfilter.kernel.backend import IptablesTools, backends_to_read, find_tools
 from ..netfilter.kernel.borrowed_tools import BorrowedTools
 from ..netfilter.kernel.embedded_proxy import runs_proxy
 from ..netfilter.kernel.fingerprint import current_generation

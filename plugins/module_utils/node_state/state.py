@@ -11,11 +11,11 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
+from ..netfilter.backend_names import AUTO, NFT
 from ..netfilter.errors import BackendError, NetfilterError
 from ..netfilter.ipvs import Servers
-from ..netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools, select_rules
+from ..netfilter.kernel.backend import CurrentRules, IptablesTools, select_rules
 from ..netfilter.kernel.interfaces import LocalRoute
-from ..netfilter.kernel.iptables import NFT
 from ..netfilter.kernel.nft import Nft
 from ..netfilter.kernel.programs import OtherProgram
 from ..netfilter.model import CurrentSet

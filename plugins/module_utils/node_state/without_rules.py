@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ..netfilter.kernel.iptables import NFT
+from ..netfilter.backend_names import NFT
 from ..netfilter.model import FAMILIES
 from ..netfilter.rules.addresses import family_of, parse_address
 from .from_capture import CapturedState

@@ -9,7 +9,8 @@ import copy
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
-from ..netfilter.kernel.backend import AUTO, IptablesTools
+from ..netfilter.backend_names import AUTO
+from ..netfilter.kernel.backend import IptablesTools
 from ..netfilter.model import CurrentSet
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ..netfilter.plan.sets import ipset_family

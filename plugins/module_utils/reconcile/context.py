@@ -14,8 +14,9 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Any
 
 from ..finding import Message
+from ..netfilter.backend_names import AUTO
 from ..netfilter.errors import BackendError, NetfilterError
-from ..netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools, other_backend_warnings
+from ..netfilter.kernel.backend import CurrentRules, IptablesTools, other_backend_warnings
 from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.kernel.nft import has_rules
 from ..netfilter.model import IPV4

@@ -6,17 +6,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from ..finding import Message
 from ..netfilter.diff_entry import DiffEntry
-from ..netfilter.kernel.conntrack import FlowSelector
-from ..netfilter.kernel.programs import OtherProgram
-from ..node_state.from_kernel import KernelState
 from ..trace.compare.traffic import RulesChange
-from .context import RunContext
 from .differences import Differences
 from .failure import Undo
+
+if TYPE_CHECKING:
+    from ..netfilter.kernel.conntrack import FlowSelector
+    from ..netfilter.kernel.programs import OtherProgram
+    from ..node_state.from_kernel import KernelState
+    from .context import RunContext
 
 _NONE = {"added": 0, "changed": 0, "removed": 0}
 Summarized = TypeVar("Summarized")

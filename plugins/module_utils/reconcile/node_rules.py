@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from ..netfilter.backend_names import NFT
 from ..netfilter.errors import BackendError, NetfilterError
 from ..netfilter.kernel.backend import merge_backends
-from ..netfilter.kernel.iptables import NFT
 from ..netfilter.model import Tables
 from ..netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
 from ..netfilter.nftables.own_table import INGRESS_MODULE, part_of, without_filter

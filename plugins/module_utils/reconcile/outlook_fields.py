@@ -12,6 +12,9 @@ from ..trace.compare.traffic import TrafficEffects
 
 #: Stands for all hosts outside the cluster in ``FoundUse.sources``.
 THE_OUTSIDE = "the outside"
+#: The kinds of patches, in their order. ``UNRECORDED`` has all steps but the options, if the old objects are unknown.
+DRIFT, UNRECORDED, OBJECTS, STATE, OPTION, LISTS = PATCH_KINDS = (
+    "drift", "unrecorded", "objects", "state", "option", "lists")
 
 
 class PatchCause(NamedTuple):

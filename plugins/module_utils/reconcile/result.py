@@ -8,17 +8,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from copy import copy
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..finding import Finding, Message, text_of
 from ..netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ..netfilter.ipvs import join_port
-from ..netfilter.kernel.conntrack import FlowSelector
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..trace.compare.traffic import TrafficEffects, row_key
 from .dataplane import DataplanePlan, PlanSummary
 from .differences import Differences
 from .outlook_fields import FoundCauses, PatchCause
+
+if TYPE_CHECKING:
+    from ..netfilter.kernel.conntrack import FlowSelector
 
 #: The key of a node's summary in the result of a module. Only reports read it.
 SUMMARY = "summary"

@@ -9,9 +9,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
+from ..netfilter.backend_names import AUTO, BACKENDS
 from ..netfilter.errors import NetfilterError
-from ..netfilter.kernel.backend import AUTO
-from ..netfilter.kernel.iptables import BACKENDS
 from ..netfilter.model import FAMILIES
 from ..option_table import OptionTable, option
 from ..state_dir import DEFAULT_PATH

@@ -17,7 +17,7 @@ from ..netfilter.kernel.conntrack import FlowPath, working_paths
 from ..trace.compare.affected import Destination, matching
 from ..trace.compare.destinations import is_translated
 from ..trace.compare.difference import TrafficChange
-from ..trace.compare.losses import Failure
+from ..trace.compare.kinds import Failure
 from ..trace.compare.pools import Pools
 from ..trace.compare.rows import Row, RowContent
 from ..trace.compare.traffic import RulesChange

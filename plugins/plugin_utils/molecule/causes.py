@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
 from ...module_utils.commands.in_container import TracedEnd
-from ...module_utils.expectations.reasons import BY_FLOATING_IP
+from ...module_utils.expectations.results import BY_FLOATING_IP
 from .checks import Check, FailureCause
 from .containers import Containers
 from .entries.calico import describe_claims, duplicate_text

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ...netfilter.backend_names import AUTO
 from ...netfilter.errors import BackendError
-from ...netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools
+from ...netfilter.kernel.backend import CurrentRules, IptablesTools
 from ...netfilter.model import FAMILIES, CurrentSet, Table, Tables
 from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState

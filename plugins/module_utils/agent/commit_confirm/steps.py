@@ -14,9 +14,10 @@ from ...felix.floating_ips.chains import stale_flows_between
 from ...felix.masquerade import flows as masquerade
 from ...kube_proxy.iptables.stale_flows import stale_flows
 from ...messages import join_first
+from ...netfilter.backend_names import AUTO
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import BackendError, FlowError, NetfilterError
-from ...netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools
+from ...netfilter.kernel.backend import CurrentRules, IptablesTools
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.kernel.ipset import Ipset
 from ...netfilter.kernel.repetition import renew_limit

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ...netfilter.kernel.iptables import LEGACY
+from ...netfilter.backend_names import LEGACY
 from ...state_dir import APPLIED
 from ..healing.markers import MarkerCheck, own_table_faults
 from ..healing.places import misplaced_modules

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import time
 
+from ...netfilter.backend_names import NFT
 from ...netfilter.kernel.fingerprint import current_generation, other_backend_fingerprint
 from ...netfilter.kernel.interfaces import local_addresses
-from ...netfilter.kernel.iptables import NFT
 from ...netfilter.model import FAMILIES
 from ...runtime_files import read_runtime_file, write_runtime_file
 

@@ -23,9 +23,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property, lru_cache, partial
 from zlib import crc32
 
+from ...netfilter.backend_names import LEGACY
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.backend import LEGACY_SUFFIX
-from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.model import BETWEEN, HEAD, LAST, Jump, SharedChain, Table
 from ...netfilter.rules.text import target_of
 from ...node_state.state import NodeState

@@ -43,12 +43,7 @@ from ..parameter import Sign
 from ..unread import has_rule, refuse_loss, rules_in
 from .beside_felix import has_felix_started, is_beside_felix, is_enabled_in_felix, options_of_felix
 from .chains import absent_rules, conflict_warnings, desired_rules, keeping_flows, stale_flows, stale_table_flows
-from .named_pods import (
-    LeavingRules,
-    inline_floating_ips,
-    passing_name_warnings,
-    stale_warnings,
-)
+from .named_pods import LeavingRules, inline_floating_ips
 from .objects import (
     check_keys,
     external_addresses,
@@ -58,6 +53,7 @@ from .objects import (
     read_mappings,
     split_bare_addresses,
 )
+from .pod_warnings import passing_name_warnings, stale_warnings
 
 FELIX_NOT_COMPARED = Code(
     "felix-floating-ips-not-compared", NOTE,

@@ -16,17 +16,15 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from ...messages import join_first
+from ..backend_names import AUTO, BACKENDS, NFT
 from ..errors import BackendError
 from ..model import FAMILIES, IPV4, Tables
 from ..rules.save_format import Dump
 from . import shared_reads
-from .iptables import BACKENDS, NFT, Iptables, base_name, tool_version
+from .iptables import Iptables, base_name, tool_version
 from .native_rules import CHAIN_PREFIXES
 from .process import find_tool
 from .table_names import legacy_tables
-
-#: The value of the option ``backend`` that asks for detection.
-AUTO = "auto"
 
 #: Finds a rule that is in a chain of Kubernetes or Calico, or that leads to one.
 _kubernetes_rule = re.compile(f"-[Ajg] (?:{'|'.join(CHAIN_PREFIXES)})").search

@@ -12,12 +12,13 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
 
+from ..backend_names import BACKENDS, LEGACY
 from ..errors import BackendError, ToolError
 from ..nftables.model import NFT_FAMILIES
 from ..nftables.protocol_names import with_protocol_names
 from .backend import IptablesTools, find_tools
 from .ipset import Ipset
-from .iptables import BACKENDS, LEGACY, Iptables, base_name, tool_version
+from .iptables import Iptables, base_name, tool_version
 from .nft import OLDEST_NFT, Nft, nft_tables
 from .process import find_tool
 from .programs import PROXY_PROGRAMS, OtherProgram, is_in_pod

@@ -12,8 +12,9 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 
+from ..backend_names import LEGACY, NFT
 from ..model import IPV4
-from .iptables import LEGACY, NFT, Iptables
+from .iptables import Iptables
 from .netlink import nft_generation
 from .table_names import legacy_tables
 

@@ -15,6 +15,7 @@ import re
 from collections.abc import Sequence
 from functools import partial
 
+from ..backend_names import LEGACY, NFT
 from ..errors import BusyError, LockError, SaveFormatError, SilentToolError, ToolError, ToolTimeoutError
 from ..model import IPTABLES_TABLES, IPV4
 from ..nftables.model import NFT_FAMILIES
@@ -38,10 +39,6 @@ from .netlink import is_dormant
 from .process import ToolResult, run_tool
 from .repetition import attempts
 from .table_names import legacy_tables, nft_tables_with_chains
-
-NFT = "nft"
-LEGACY = "legacy"
-BACKENDS = (NFT, LEGACY)
 
 _LOCK_FILE = "/run/xtables.lock"
 _ERROR_LINE = re.compile(r"line:? (\d+)")

@@ -10,11 +10,12 @@ import socket
 import struct
 from collections.abc import Iterator, Sequence
 
+from ..backend_names import BACKENDS, NFT
 from ..errors import BackendError, NetfilterError
 from ..model import IPTABLES_TABLES, CurrentSet
 from ..rules.save_format import Dump, chain_lines
 from .backend import IptablesTools
-from .iptables import BACKENDS, NFT, Iptables, base_name
+from .iptables import Iptables, base_name
 from .native_rules import CHAIN_PREFIXES, chain_policies
 from .native_text import rules_by_handle
 from .netlink import NETLINK_NETFILTER, Netlink, attribute, attributes, name_attribute, text_of

@@ -9,9 +9,10 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from ..backend_names import NFT
 from ..errors import SaveFormatError
 from ..kernel.backend import IptablesTools
-from ..kernel.iptables import NFT, Iptables, base_name, check_complete, parse_version
+from ..kernel.iptables import Iptables, base_name, check_complete, parse_version
 from ..model import IPV4, IPV6
 from ..rules.save_format import Dump
 

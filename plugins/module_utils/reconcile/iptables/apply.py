@@ -13,9 +13,10 @@ from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
 
 from ...finding import Message, text_of
+from ...netfilter.backend_names import NFT
 from ...netfilter.errors import BusyError, LockError, NetfilterError, ToolError, ToolTimeoutError
 from ...netfilter.kernel.backend import CurrentRules
-from ...netfilter.kernel.iptables import NFT, Iptables
+from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.kernel.repetition import attempts, gave_up
 from ...netfilter.model import CurrentSet, Table, Tables
 from ...netfilter.plan.sets import (

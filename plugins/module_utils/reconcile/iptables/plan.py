@@ -10,11 +10,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ...finding import Message
+from ...netfilter.backend_names import LEGACY
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import SaveFormatError
 from ...netfilter.kernel.backend import LEGACY_SUFFIX, CurrentRules
 from ...netfilter.kernel.conntrack import FlowSelector
-from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.kernel.native_rules import has_placeholder
 from ...netfilter.model import CurrentSet
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE

@@ -24,9 +24,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import cached_property
 
+from ...netfilter.backend_names import LEGACY, NFT
 from ...netfilter.errors import BackendError, NetfilterError
 from ...netfilter.kernel.backend import find_tools
-from ...netfilter.kernel.iptables import LEGACY, NFT
 from ...netfilter.kernel.native_rules import has_chain
 from ...netfilter.kernel.nft import nft_tables
 from ...netfilter.kernel.programs import PROXY_PROGRAMS, describe, running_programs

@@ -13,7 +13,8 @@ from .address_names import AddressName, NameIndex
 from .destinations import is_translated
 from .difference import TrafficChange
 from .effects import OF_SOURCES, effects
-from .losses import Failure, LossJudge, Part
+from .kinds import Failure
+from .losses import LossJudge, Part
 
 
 class ChangedEntries(NamedTuple):

@@ -9,7 +9,6 @@ import re
 from collections.abc import Callable
 
 from ...netfilter.nftables.model import NftTable
-from ...text_enum import TextEnum
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Packets
 from ..model.ranges import ANY, Ranges, contains, intersect, single, union
@@ -19,14 +18,6 @@ from .pools import by_addresses
 _PROXY_TABLE = "kube-proxy"
 _NODE_PORT_SET = "nodeport-ips"
 _PROXY_CHAINS = ("KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES")
-
-
-class FrontendChange(TextEnum):
-    """Whether a Service has an address and port before and after a change."""
-
-    ADDED = "added"
-    REMOVED = "removed"
-    KEPT = "kept"
 
 
 def service_addresses(rules: RuleSet) -> Ranges:

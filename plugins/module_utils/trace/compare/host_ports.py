@@ -23,7 +23,8 @@ from .claims import floating_ips_in
 from .classes import Outcome, Shares
 from .difference import TrafficChange, compare_traffic
 from .effects import TOLERANCE
-from .losses import Failure, Part
+from .kinds import Failure
+from .losses import Part
 from .traffic import RulesChange
 
 #: IPVS mode puts the addresses of Services on this interface. No client expects a process of the node there.

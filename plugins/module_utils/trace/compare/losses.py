@@ -43,7 +43,6 @@ from functools import cached_property
 from itertools import product
 from typing import NamedTuple
 
-from ...text_enum import TextEnum
 from ..model.ranges import ANY, Ranges, intersect, subtract, union
 from ..model.rules import ACCEPT
 from ..model.values import LOOPBACK
@@ -54,33 +53,11 @@ from .destinations import Destinations, is_translated
 from .difference import TrafficChange
 from .effects import STOPS, TOLERANCE, result_of
 from .frontends import has_own_rule, has_proxy_rules, node_port_addresses
+from .kinds import Failure
 from .outcomes import foreign_address
 from .pools import ALL_HOSTS, MASQUERADED_POOLS, Pools, set_members
 from .source_changes import ChosenParts, SourceChanges
 from .traffic import RulesChange
-
-
-class Failure(TextEnum):
-    """Why connections fail."""
-
-    #: A rule drops or rejects them.
-    STOPPED = "stopped"
-    #: They keep a destination that no host has.
-    UNSERVED = "unserved"
-    #: They reach a host outside the cluster with the address of a pod, to which that host usually has no route.
-    UNMASQUERADED = "unmasqueraded"
-    #: A floating IP leads to a pod on another node, so the replies do not pass this one.
-    REMOTE_POD = "remote-pod"
-    #: A floating IP leads to an address that no pod has.
-    NO_POD = "no-pod"
-    #: They get a source address that the node does not have, so the replies go elsewhere.
-    FOREIGN_SOURCE = "foreign-source"
-    #: A process of the node, a container of another program, a Service or a floating IP has their address and port,
-    #: and no longer gets them. See ``host_ports.py``, ``foreign_ports.py`` and ``claims.py``.
-    DISPLACED = "displaced"
-    #: They no longer get the source that an entry has chosen. See ``source_changes.py``.
-    OTHER_SOURCE = "other-source"
-
 
 #: With these, requests do not arrive. The others can work if the network has more routes, or if a pod starts.
 _CERTAIN = (Failure.STOPPED, Failure.UNSERVED)

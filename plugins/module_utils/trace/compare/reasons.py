@@ -24,7 +24,8 @@ from ..model.ranges import intersect, subtract
 from ..model.rules import DROP, REJECT, RuleTable
 from .affected import Destination, matching
 from .difference import TrafficChange
-from .losses import Failure, Part
+from .kinds import Failure
+from .losses import Part
 from .pools import Pools
 from .traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS, RulesChange
 

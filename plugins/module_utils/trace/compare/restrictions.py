@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ...text_enum import TextEnum
 from ..evaluate.path import End
 from ..evaluate.rule_set import RuleSet
 from ..model.packets import Branch, Packets
@@ -21,6 +20,7 @@ from .destinations import Destinations
 from .difference import TrafficChange
 from .effects import STOPS, TOLERANCE, result_of
 from .frontends import has_frontend
+from .kinds import Restriction
 from .outcomes import node_port_addresses
 from .traffic import RulesChange
 
@@ -29,18 +29,6 @@ _IPTABLES_FIREWALL, _NFTABLES_FIREWALL = "KUBE-FW-", "firewall-"
 #: The chains to which KUBE-FW- sends admitted clients.
 _BEHIND_FIREWALL = ("KUBE-EXT-", "KUBE-SVC-", "KUBE-XLB-")
 _BLOCK_CHAIN = "cali-cidr-block"
-
-
-class Restriction(TextEnum):
-    """What kept clients out before a change."""
-
-    #: The source ranges of a load balancer.
-    SOURCE_RANGES = "source-ranges"
-    BLOCKED_RANGE = "blocked-range"
-    #: A node port was closed on some addresses of the node.
-    NODE_ADDRESSES = "node-addresses"
-    #: The address had no frontend. That was a restriction only if an option kept a Service from having it.
-    NO_FRONTEND = "no-frontend"
 
 
 class LiftJudge:

@@ -28,9 +28,9 @@ from .destinations import is_translated
 from .difference import TrafficChange
 from .effects import Effect
 from .entries import explaining_entries
-from .frontends import FrontendChange, has_frontend
+from .frontends import has_frontend
 from .host_ports import displaced_ports, is_incidental
-from .losses import Failure
+from .kinds import Failure, FrontendChange
 from .outcomes import Side, node_port_addresses
 from .rows import FamilyComparison, Row, RowContent, compared_rows
 from .traffic import KEY_TEXTS, RulesChange, TrafficEffects

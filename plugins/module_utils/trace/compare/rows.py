@@ -25,7 +25,8 @@ from .entries import ChangedEntries
 from .foreign_ports import ForeignPorts, TakenPort
 from .host_ports import displaced_parts
 from .interface_filter import FilterChange, on_exits
-from .losses import Failure, LossJudge, Part
+from .kinds import Failure
+from .losses import LossJudge, Part
 from .other_networks import OtherNetworks
 from .other_programs import OtherPrograms
 from .outcomes import Side, as_masquerading

@@ -11,10 +11,10 @@ from typing import NamedTuple
 from ...netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, Route
 from ...netfilter.sockets import Listener
 from ...node_state.parts.network import Network
-from ...text_enum import TextEnum
 from ..model.ranges import ANY, Ranges, interface_names, intersect, only, subtract, union
 from ..model.routing import UNICAST
 from ..model.values import network_ranges
+from .kinds import PodPlace
 
 #: How the names of Calico's interfaces to pods begin.
 _POD_INTERFACES = "cali"
@@ -22,15 +22,6 @@ _POD_INTERFACES = "cali"
 _INNER_KINDS = ("bridge", "dummy", "tun", *OVERLAYS)
 _LINK_LOCAL = union(map(network_ranges, ("fe80::/10", "169.254.0.0/16")))
 _DEAD_ENDS = ("blackhole", "unreachable", "prohibit")
-
-
-class PodPlace(TextEnum):
-    """Where the pod with some address is, as seen from one node."""
-
-    HERE = "here"
-    REMOTE = "remote"
-    ABSENT = "absent"
-    UNKNOWN = "unknown"
 
 
 class Surroundings(NamedTuple):

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, Optional, TypedDict
 
-from ..evaluate.rule_set import AnyTables, RuleSet
 from ..model.ranges import ANY, Ranges
-from .address_names import AddressName
-from .pools import Pools
 from .surroundings import Surroundings
 
 if TYPE_CHECKING:
+    from ..evaluate.rule_set import AnyTables, RuleSet
+    from .address_names import AddressName
     from .affected import Destination
+    from .pools import Pools
 
 #: The label of connections to a port of the node that an endpoint no longer gets.
 PORT_CLOSES = "the port closes"

@@ -8,13 +8,12 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from itertools import islice
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from ...messages import join_first, printable
 from ...netfilter.model import IPV4
 from ...netfilter.rules.addresses import BITS
 from .fragments import aligned_blocks, covering_networks, has_fragments
-from .host import Host
 from .ranges import (
     ANY,
     Ranges,
@@ -27,6 +26,9 @@ from .ranges import (
     subtract,
     union,
 )
+
+if TYPE_CHECKING:
+    from .host import Host
 
 #: A longer list is cut.
 _MAX_NETWORKS = 3

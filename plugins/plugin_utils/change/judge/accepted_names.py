@@ -24,7 +24,7 @@ from typing import NamedTuple
 
 from ....module_utils.netfilter.nftables.egress_rules import source_name_of
 from ....module_utils.trace.compare.effects import STOPS, Effect
-from ....module_utils.trace.compare.frontends import FrontendChange
+from ....module_utils.trace.compare.kinds import FrontendChange
 from ...common.report.traffic import Change
 
 _is_name = re.compile(r"[\w./:-]+").fullmatch

@@ -22,7 +22,7 @@ from ....module_utils.felix.effects.shared_addresses import misplaced_addresses,
 from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import STOPS
-from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.compare.kinds import Failure
 from ....module_utils.trace.model.ranges import contains, members
 from ....module_utils.trace.model.values import network_ranges
 from ...common.report.traffic import Change

@@ -14,8 +14,7 @@ from typing import Any, NamedTuple
 from ....module_utils.felix.address_names import FLOATING_IPS, MAPPING_KEYS
 from ....module_utils.own_table.link_answers import LinkAnswer
 from ....module_utils.own_table.mapping_keys import MappingKeys
-from ....module_utils.trace.compare.losses import Failure
-from ....module_utils.trace.compare.surroundings import PodPlace
+from ....module_utils.trace.compare.kinds import Failure, PodPlace
 from ...common.cluster.saved_pods import noted_cluster_pods
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change

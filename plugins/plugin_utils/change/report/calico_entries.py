@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, MASQUERADED, POOLS
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
-from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.compare.kinds import Failure
 from ....module_utils.trace.model.ranges import subtract, union
 from ....module_utils.trace.model.values import network_ranges
 from ...common.report.host_ranges import compact_hosts

@@ -15,13 +15,20 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
-from ....module_utils.commands.patches import DRIFT, OPTION, STATE, UNRECORDED
 from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, MAPPING_KEYS, POOLS
 from ....module_utils.felix.effects.records import EffectKind, EntryEffect
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
-from ....module_utils.reconcile.outlook_fields import FoundCauses, FoundUse, PatchCause
+from ....module_utils.reconcile.outlook_fields import (
+    DRIFT,
+    OPTION,
+    STATE,
+    UNRECORDED,
+    FoundCauses,
+    FoundUse,
+    PatchCause,
+)
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
-from ....module_utils.trace.compare.frontends import FrontendChange
+from ....module_utils.trace.compare.kinds import FrontendChange
 from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
 from ...common.report.changes import format_value
 from ...common.report.groups import ModuleResult

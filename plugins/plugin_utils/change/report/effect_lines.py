@@ -12,8 +12,7 @@ from typing import NamedTuple
 
 from ....module_utils.messages import join_first
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
-from ....module_utils.trace.compare.frontends import FrontendChange
-from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.compare.kinds import Failure, FrontendChange
 from ....module_utils.trace.compare.traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS, TO_BALANCER
 from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.host_ranges import compact_hosts

@@ -14,7 +14,7 @@ from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES,
 from ....module_utils.netfilter.nftables.egress_rules import KEEP
 from ....module_utils.reconcile.origin import Origin
 from ....module_utils.trace.compare.effects import Effect
-from ....module_utils.trace.compare.losses import Failure
+from ....module_utils.trace.compare.kinds import Failure
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of

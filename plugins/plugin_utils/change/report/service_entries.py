@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ....module_utils.kube_proxy.service_edits import OF_PODS, READY_ENDPOINTS, TARGET_PORTS, Field, endpoint_fields
 from ....module_utils.trace.compare.effects import OF_SOURCES, Effect
-from ....module_utils.trace.compare.frontends import FrontendChange
+from ....module_utils.trace.compare.kinds import FrontendChange
 from ...common.report.traffic import Outcome
 from ...common.report.values import first_of
 from ..judge.verdict import Verdict

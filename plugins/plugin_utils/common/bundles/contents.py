@@ -14,7 +14,6 @@ from typing import NamedTuple, NoReturn
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.files.content import InputFile, is_special
 from ....module_utils.messages import printable
-from ....module_utils.node_state.saved_names import UNKNOWN, split_name
 from ..run_store import once_per_run
 from ..runtime.vault import decrypted, decrypted_path
 from .archive import is_archive, is_hidden, unpack_archive
@@ -64,6 +63,9 @@ def _member(source: str, name: str, path: str, tops: Mapping[str, str]) -> Membe
 
 def _of_node(file: InputFile, name: str, only_documented: bool = False) -> Member | None:
     """``only_documented``: a bundle has files such as ``ipv4_route``, whose names begin with no node."""
+    # That file imports all readers of a node, and most runs have no bundle.
+    from ....module_utils.node_state.saved_names import UNKNOWN, split_name
+
     parts = split_name(os.path.basename(name), only_documented) if file.path else None
     if parts is None:
         return None

@@ -9,8 +9,6 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ....module_utils.node_state.saved_names import split_name
-
 #: What a file can have besides the parts of a node in ``node_state/saved_names.py``.
 OBJECTS, HOSTNAME, ADDRESSES = "objects", "hostname", "addresses"
 _CALICO = r"(?:ippool|bgpconfiguration|felixconfiguration|clusterinformation)s\.crd\.projectcalico\.org"
@@ -80,6 +78,9 @@ _is_of_layout = re.compile("(?:^|/)(?:{})$".format("|".join(
 
 def may_be_needed(name: str) -> bool:
     """Return whether a file of an archive has to be unpacked. Its layout is known only at the end."""
+    # That file imports all readers of a node, and most runs have no bundle.
+    from ....module_utils.node_state.saved_names import split_name
+
     if has_objects_name(name) and not name.endswith("/logs.txt"):
         return True
     return bool(_is_of_layout(name) or split_name(name.rpartition("/")[2]))

@@ -11,8 +11,7 @@ from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
 from ....module_utils.expectations.expectation import KEEP, OUTSIDE, Expectation
-from ....module_utils.expectations.reasons import BY_FLOATING_IP
-from ....module_utils.expectations.results import Fate, Start
+from ....module_utils.expectations.results import BY_FLOATING_IP, Fate, Start
 from ....module_utils.trace.model.ranges import Ranges, intersect, only
 from ....module_utils.trace.model.values import network_ranges
 from .paths import PathEnd

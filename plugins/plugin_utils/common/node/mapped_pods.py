@@ -14,8 +14,8 @@ from typing import Any
 from ansible.module_utils.common.validation import check_type_dict, check_type_list
 
 from ....module_utils.cluster.kinds import names_of_pods
-from ....module_utils.felix.floating_ips.named_pods import passing_name_warnings, stale_warnings
 from ....module_utils.felix.floating_ips.objects import NamedMapping, named_mappings, read_mappings
+from ....module_utils.felix.floating_ips.pod_warnings import passing_name_warnings, stale_warnings
 from ....module_utils.messages import one_line, printable
 from ....module_utils.own_table.floating_ip import FloatingIP
 from ....module_utils.pods.cluster_pods import ClusterPods

@@ -13,7 +13,7 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 
 from ....module_utils.agent.own_entries import has_own_entries
-from ....module_utils.commands.persist_rules import PersistOptions
+from ....module_utils.commands.agent_options import PersistOptions
 from ....module_utils.commands.prepare_node import PrepareOptions
 from ....module_utils.netfilter.nftables.own_table import OWN_LISTS
 from ....module_utils.system.localnet import names_loopback

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from .....module_utils.trace.compare.losses import Failure
+from .....module_utils.trace.compare.kinds import Failure
 from ..groups import Group
 from ..traffic import Change, Outcome, View
 
