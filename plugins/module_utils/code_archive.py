@@ -23,18 +23,21 @@ PACKAGE = "nodenet"
 REQUEST = "nodenet_code"
 #: The key of a result that asks for the archive. Nothing has run then.
 NEEDS_ARCHIVE = "nodenet_needs_archive"
+#: The argument that lets a command leave a resident process (``commands/resident.py``), and the key of a result with
+#: the path of its socket.
+MAY_STAY, RESIDENT = "may_stay", "nodenet_resident"
 
 
 class CodeArchive:
     """The finder and loader of the files in an archive."""
 
-    def __init__(self, data: bytes) -> None:
+    def __init__(self, data: bytes, package: str = PACKAGE) -> None:
         self.data = data
         #: The marshalled code of each file that was compiled, by its path in the archive.
         self.bytecode: dict[str, bytes] = {}
         self._files = zipfile.ZipFile(io.BytesIO(data))  # pylint: disable=consider-using-with
         self._paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path
-                       for path in self._files.namelist() if path.startswith(f"{PACKAGE}/")}
+                       for path in self._files.namelist() if path.startswith(f"{package}/")}
 
     @cached_property
     def sha256(self) -> str:

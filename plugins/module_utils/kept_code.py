@@ -17,6 +17,7 @@ import marshal
 import os
 import shutil
 import tempfile
+from collections.abc import Iterator
 from importlib.util import MAGIC_NUMBER
 
 from .code_archive import CodeArchive
@@ -50,7 +51,7 @@ def read_bytecode(sha256: str) -> dict[str, bytes]:
 def keep_archive(archive: CodeArchive) -> None:
     """Store an archive, and delete the files of old ones."""
     _write(f"{archive.sha256}.pyz", archive.data)
-    if not _is_usable():
+    if not is_usable():
         return
     with contextlib.suppress(OSError):
         files = sorted(os.scandir(FOLDER), key=lambda file: file.stat().st_mtime, reverse=True)
@@ -66,9 +67,23 @@ def keep_bytecode(sha256: str, bytecode: dict[str, bytes]) -> None:
     _write(name, _digest(name, content) + content)
 
 
+@contextlib.contextmanager
+def keeping_bytecode(archive: CodeArchive) -> Iterator[None]:
+    """Store the bytecode of an archive if the block compiles some."""
+    compiled_before = len(archive.bytecode)
+    yield
+    if len(archive.bytecode) > compiled_before:
+        keep_bytecode(archive.sha256, archive.bytecode)
+
+
+def new_socket_path(sha256: str) -> str:
+    """Return an unused path for the socket of a resident process. It is deleted together with the archive."""
+    return os.path.join(FOLDER, f"{sha256}.{os.urandom(6).hex()}.socket")
+
+
 def delete_all() -> None:
     """Delete the code of all versions."""
-    if _is_usable():
+    if is_usable():
         shutil.rmtree(FOLDER, ignore_errors=True)
 
 
@@ -82,7 +97,8 @@ def _digest(name: str, content: bytes | memoryview) -> bytes:
     return digest.digest()
 
 
-def _is_usable() -> bool:
+def is_usable() -> bool:
+    """Return whether the folder exists, and only this user can write to it."""
     try:
         # The mode of a symbolic link lets everybody write.
         return _is_private(os.lstat(FOLDER))
@@ -95,7 +111,7 @@ def _is_private(status: os.stat_result) -> bool:
 
 
 def _read(name: str) -> bytes:
-    if _is_usable():
+    if is_usable():
         with contextlib.suppress(OSError), open(os.path.join(FOLDER, name), "rb") as file:
             if _is_private(os.fstat(file.fileno())):
                 return file.read()
@@ -105,7 +121,7 @@ def _read(name: str) -> bytes:
 def _write(name: str, data: bytes) -> None:
     with contextlib.suppress(OSError):
         os.makedirs(FOLDER, mode=0o700, exist_ok=True)
-        if not _is_usable():
+        if not is_usable():
             return
         handle, temporary = tempfile.mkstemp(prefix=f"{name}.", dir=FOLDER)
         try:

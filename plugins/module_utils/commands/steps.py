@@ -23,6 +23,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER, has_configuration
+from ..code_archive import MAY_STAY
 from ..finding import text_of
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
@@ -55,7 +56,6 @@ _FAILED = {"failed": True}
 _WRITING = (None, "present", "absent")
 
 
-@shared_reads.enabled()
 def main() -> None:
     """Run the command. Each step has ``name``, ``module`` and ``options``."""
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "bool"},
@@ -63,13 +63,25 @@ def main() -> None:
                             "effects": {"type": "dict"}, "own_trials": {"type": "dict"}, "note": {"type": "dict"},
                             "noted_runs": {"type": "dict"}, "selection": {"type": "dict"},
                             "exported_pods": {"type": "raw"}, "plain_names": {"type": "dict"},
-                            "used_names": {"type": "dict"}}, supports_check_mode=True)
+                            "used_names": {"type": "dict"}, MAY_STAY: {"type": "bool"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
+    answer = _answer(module)
+    has_changes = answer.get("checked") or any(result.get("changed")
+                                               for result in answer.get("step_results", {}).values())
+    if module.params[MAY_STAY] and has_changes and not module.check_mode:
+        from .resident import stay
+
+        answer.update(stay())
+    exit_with(module, lambda: {"changed": False, **answer})
+
+
+@shared_reads.enabled()
+def _answer(module: AnsibleModule) -> _Result:
     steps, request, selection = module.params["steps"], module.params["outlook"], module.params["selection"]
     run = _StepsRun(steps, module.check_mode, module._diff)
     if selection and (answer := _other_selection(steps, selection)):
-        exit_with(module, lambda: {"changed": False, **answer})
+        return answer
     unmanaged = _unmanaged_warnings(module, steps, selection)
     remembering = _update_stored(steps)
     if module.params["writes"]:
@@ -87,12 +99,12 @@ def main() -> None:
     outlook = run.compare_traffic(steps, request if needs_outlook else None)
     effects = module.params["effects"]
     effect_warnings = run.effect_warnings(steps, effects["sysctls"]) if effects and not outlook else []
-    exit_with(module, lambda: {"changed": False}, step_results=run.results, checked=run.checked,
-              kube_proxy_mode=run.proxy_mode, remembering=remembering, differing=run.differing, outlook=outlook,
-              other_guard=_other_guard(steps), effect_warnings=effect_warnings, machine=machine_identity(),
-              noted_runs=read_noted_runs(module.params["noted_runs"]),
-              used_names=read_used_names(module.params["plain_names"]),
-              built_in=run.built_in_trials(steps, request["built_in"]) if request and request.get("built_in") else "")
+    return {"step_results": run.results, "checked": run.checked, "kube_proxy_mode": run.proxy_mode,
+            "remembering": remembering, "differing": run.differing, "outlook": outlook,
+            "other_guard": _other_guard(steps), "effect_warnings": effect_warnings, "machine": machine_identity(),
+            "noted_runs": read_noted_runs(module.params["noted_runs"]),
+            "used_names": read_used_names(module.params["plain_names"]),
+            "built_in": run.built_in_trials(steps, request["built_in"]) if request and request.get("built_in") else ""}
 
 
 def _note_pods(rows: Sequence[Sequence[Any]] | None) -> None:

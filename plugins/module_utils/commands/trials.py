@@ -14,12 +14,14 @@ from typing import TYPE_CHECKING, Any
 from ansible.module_utils.basic import AnsibleModule
 
 from ..agent.commit_confirm.trial_phase import repeat, try_for_controller
+from ..code_archive import MAY_STAY
 from ..expectations.results import as_json, from_json, module_with_objects
 from ..expectations.trials.records import TrialPhase, TrialSet
 from ..expectations.trials.sending import first_trials
 from ..netfilter.errors import NetfilterError
 from ..state_dir import StateDir
 from .module_exit import exit_with
+from .resident import stay
 
 if TYPE_CHECKING:
     from ..expectations.layout import RunObjects
@@ -38,19 +40,25 @@ def main() -> None:
     module = AnsibleModule({"order": {"type": "str"}, "phase": {"type": "str"}, "expectations": {"type": "raw"},
                             "services": {"type": "list", "elements": "str"}, "state_dir": {"type": "path"},
                             "run_id": {"type": "str"}, "has_probes": {"type": "bool"},
-                            "is_only_writer": {"type": "bool"}, "write": {"type": "raw"}}, supports_check_mode=True)
+                            "is_only_writer": {"type": "bool"}, "write": {"type": "raw"},
+                            MAY_STAY: {"type": "bool"}}, supports_check_mode=True)
     # A run creates many small objects and few reference cycles, so garbage collection only costs time.
     gc.disable()
     params = module.params
+    resident = stay() if params[MAY_STAY] else {}
+    exit_with(module, partial(_answer, params), **resident)
+
+
+def _answer(params: Mapping[str, Any]) -> dict[str, Any]:
     if params["services"]:
         from ..agent.commit_confirm.followed_endpoints import remaining_endpoints
-        exit_with(module, lambda: {"endpoints": remaining_endpoints(StateDir(params["state_dir"]), params["services"])})
+        return {"endpoints": remaining_endpoints(StateDir(params["state_dir"]), params["services"])}
     if params["run_id"]:
-        exit_with(module, lambda: {"order": as_json(try_for_controller(
-            StateDir(params["state_dir"]), params["run_id"], from_json(params["order"]), params["has_probes"],
-            params["is_only_writer"]))})
-    exit_with(module, lambda: {"order": as_json(_run(from_json(params["order"]), params["phase"],
-                                                     params["expectations"], params["write"]))})
+        return {"order": as_json(try_for_controller(StateDir(params["state_dir"]), params["run_id"],
+                                                    from_json(params["order"]), params["has_probes"],
+                                                    params["is_only_writer"]))}
+    return {"order": as_json(_run(from_json(params["order"]), params["phase"], params["expectations"],
+                                  params["write"]))}
 
 
 def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None,

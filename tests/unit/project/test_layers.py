@@ -147,7 +147,7 @@ def test_nodes_import_nothing_from_the_controller() -> None:
 def test_few_files_need_ansible() -> None:
     found = {path.name for path in _UTILS.rglob("*.py") for name in _imports(path) if name.startswith("ansible.")}
     assert found == {"run_module.py", "internal_options.py", "module_exit.py", "steps.py", "plan_commands.py",
-                     "trials.py", "identity.py"}
+                     "trials.py", "identity.py", "resident.py"}
 
 
 def test_one_file_starts_processes() -> None:

@@ -149,6 +149,15 @@ def run_detached(action: Callable[[], None], seconds: float, kept: Collection[in
         os._exit(0)
 
 
+def run_in_fork(action: Callable[[], None]) -> None:
+    """Run a function in a child process, and do not wait for it. An exception ends the child without a message."""
+    if os.fork() == 0:
+        try:
+            action()
+        finally:
+            os._exit(0)
+
+
 def run_to_completion(action: Callable[[Callable[[str], None]], bool], log: Callable[[str], None]) -> bool:
     """Run a function in a child process, so that killing this process or the child does not stop it half-way.
 

@@ -127,7 +127,7 @@ def test_an_older_version_stops_each_role_and_module_before_it_connects(tmp_path
         run(TOO_OLD, tmp_path, "ansible-playbook", "-i", hosts, playbook).failed(SENTENCE)
     # Modules without an action plugin of their own name. With one, the first would end the run.
     modules = [path.stem for path in TOP.glob("plugins/modules/*.py")
-               if not (TOP / "plugins/action" / path.name).exists() and path.stem != "_run_code"]
+               if not (TOP / "plugins/action" / path.name).exists() and path.stem not in ("_run_code", "_ask_resident")]
     playbook = write(tmp_path / "site.yml", [{"hosts": "all", "gather_facts": False, "tasks": [
         *({"block": [{f"metal.nodenet.{module}": None}], "rescue": [{"ansible.builtin.meta": "noop"}]}
           for module in modules), {"metal.nodenet.kube_nat_chains": None}]}])

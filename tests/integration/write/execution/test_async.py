@@ -14,7 +14,7 @@ from support.harness.fleet import TOP, Fleet
 
 pytestmark = pytest.mark.new_processes
 
-MODULES = sorted(path.stem for path in (TOP / "plugins/modules").glob("*.py") if path.stem != "_run_code")
+MODULES = sorted({path.stem for path in (TOP / "plugins/modules").glob("*.py")} - {"_run_code", "_ask_resident"})
 
 
 @pytest.mark.play
