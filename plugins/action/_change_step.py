@@ -10,10 +10,10 @@ from collections.abc import Callable
 from functools import cached_property
 from typing import Any
 
-from ..module_utils.expectations.trials.records import TrialPhase
 from ..modules._change_step import DOCUMENTATION
+from ..plugin_utils.change.conductor.rounds import take_step, why_held_back
 from ..plugin_utils.change.journal.entries import JournalStep
-from ..plugin_utils.change.journal.records import CheckPassed
+from ..plugin_utils.change.journal.records import BatchStep, CheckPassed
 from ..plugin_utils.change.look.clearance import stop_unless_allowed
 from ..plugin_utils.change.look.host_record import HostRecord
 from ..plugin_utils.change.look.host_steps import HostSteps
@@ -26,16 +26,15 @@ from ..plugin_utils.change.role.membership import is_left_out
 from ..plugin_utils.change.role.new_nodes import choose_hosts, read_offer
 from ..plugin_utils.change.role.protections import free_strategy
 from ..plugin_utils.change.role.request import REQUEST, RoleRequest
-from ..plugin_utils.change.role.rollout import batches_result, begin_turn, end_batch, write_alone
+from ..plugin_utils.change.role.rollout import begin_turn, choose_next_canary, end_batch, note_failure, write_alone
 from ..plugin_utils.change.role.undoing import Undo
-from ..plugin_utils.change.write.guarded import confirm_write, write_in_batch
+from ..plugin_utils.change.write.guarded import BatchNode
 from ..plugin_utils.change.write.run_probe import run_probe
-from ..plugin_utils.change.write.running_batch import enter_of_batch, running_batch
-from ..plugin_utils.change.write.trials.steps import choose_senders, try_connections
-from ..plugin_utils.change.write.undo import take_back, undo_write
+from ..plugin_utils.change.write.running_batch import enter_of_batch
 from ..plugin_utils.common.arguments import documented_arguments
 from ..plugin_utils.common.node.membership import NO_NODE
 from ..plugin_utils.common.runtime.delegation import as_delegate
+from ..plugin_utils.common.runtime.private_names import hide_source, task_id
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.runtime.time_limit import set_timeout
 from ..plugin_utils.common.step import Step
@@ -58,21 +57,19 @@ class ActionModule(Step):
             "look": self._look, "finish_look": self._finish_look, "join": self._join,
             "choose_offers": lambda: choose_hosts(self, self.variables, self._record.review),
             "read_offer": lambda host: read_offer(self, self.variables, host),
-            "summarise": self._summarise, "refuse": self._refuse,
-            "fail_left_out": lambda: fail_left_out(self.host, self._hosts, self._task),
-            "batches": lambda: batches_result(self._record.review, self._hosts.batch),
-            "begin": lambda: begin_turn(self._modules, self._entry().with_current_objects),
-            "choose_senders": self._choose_senders, "try_other": self._try_other,
-            "write": lambda: write_in_batch(self._modules), "write_alone": self._write_alone,
-            "probe": self._probe, "checked": self._checked, "try": self._try,
-            "confirm": lambda: confirm_write(self._modules), "undo": lambda failure: undo_write(self._modules, failure),
-            "take_back": lambda: take_back(self._modules),
+            "summarise": self._summarise, "end": self._end,
+            "begin": lambda title: begin_turn(self._modules, title, self._entry().with_current_objects,
+                                              self._hosts.remaining),
+            "try": self._try, "probe": self._probe, "pass_probes": self._pass_probes,
+            "write": lambda: self._take_step(BatchStep.ALLOW_WRITE, BatchStep.WRITE),
+            "confirm": self._confirm,
+            "finish": lambda: self._take_step(*set(BatchStep) - {BatchStep.TRY_AGAIN}),
+            "note_failure": self._note_failure, "end_batch": lambda: end_batch(self.host, self._task),
             "read_runs": lambda: Undo(self, self.variables).read_runs(),
             "select_run": lambda: Undo(self, self.variables).select(),
             "undo_run": lambda: Undo(self, self.variables).write(),
             "try_undone": lambda: Undo(self, self.variables).try_connections(),
-            "end_undo": lambda: Undo(self, self.variables).end(),
-            "end_batch": lambda is_first=False: end_batch(self._record, self._task, self._hosts.batch, is_first)}
+            "end_undo": lambda: Undo(self, self.variables).end()}
         if step not in steps:
             raise ValueError(f"step: {step!r} is not a step of the collection's own tasks")
         return steps[step](**arguments)
@@ -120,40 +117,51 @@ class ActionModule(Step):
     def _join(self) -> dict[str, Any]:
         return shown_as_skipped() if self._record.error else join_unchanged(self._modules)
 
-    def _summarise(self) -> dict[str, Any]:
+    def _summarise(self, is_next_canary: bool = False) -> dict[str, Any]:
+        if is_next_canary:
+            choose_next_canary(self._record.review, self._hosts.batch)
         return {**summarise(self._record, self._hosts), "left_out": failing_hosts(self._hosts)}
 
-    def _refuse(self) -> dict[str, Any]:
-        stop_unless_allowed(self.host, JournalStep.BATCH, self._task)
-        return {}
+    def _end(self, step: str, left_out: list[str]) -> dict[str, Any]:
+        """Take the last step that the verdict has named. A host with an entry that is left out fails after it."""
+        result = shown_as_skipped()
+        if step == "refuse":
+            stop_unless_allowed(self.host, JournalStep.BATCH, self._task)
+        elif step == "write_alone" and not self._record.error:
+            result = write_alone(self._modules)
+        elif step == "end_batch":
+            result = end_batch(self.host, self._task)
+        if self.host in left_out and not result.get("failed"):
+            return {"changed": bool(result.get("changed")), **fail_left_out(self.host, self._hosts, self._task)}
+        return result
 
-    def _write_alone(self) -> dict[str, Any]:
-        return shown_as_skipped() if self._record.error else write_alone(self._modules)
+    @property
+    def _node(self) -> BatchNode:
+        return BatchNode(self._modules, self._hosts.remaining)
 
-    def _choose_senders(self) -> dict[str, Any]:
-        """Also say what the batch needs, so that Ansible skips the other tasks once, and not for each host."""
-        batch = running_batch()
-        return {"hosts": choose_senders(self._modules, self._hosts.remaining), "has_trials": batch.has_trials,
-                "has_probes": any(member.turn.probes for member in batch.members.values())}
+    def _take_step(self, *steps: BatchStep) -> dict[str, Any]:
+        result = take_step(self._node, task_id(self._task), steps)
+        return shown_as_skipped() if result is None else result
 
-    def _checked(self) -> dict[str, Any]:
-        enter_of_batch(CheckPassed(), self.host)
-        return {}
+    def _confirm(self) -> dict[str, Any]:
+        """Only a host whose task fails runs the rescue section with the rollback."""
+        result = self._take_step(BatchStep.ALLOW_CONFIRM, BatchStep.CONFIRM)
+        if reason := why_held_back(self.host):
+            hide_source(self._task)
+            return {"failed": True, "msg": reason, "is_held_back": True}
+        return result
+
+    def _try(self, sender: str, step: str) -> dict[str, Any]:
+        with as_delegate(self, self.variables):
+            return self._node.try_connections(sender, BatchStep(step))
 
     def _probe(self, probe: dict[str, Any], kind: str) -> dict[str, Any]:
-        result = run_probe(self, self._modules.steps.task_vars, probe, kind)
-        return result if result["failed"] else {**result, **self._checked()}
+        return run_probe(self, self._modules.steps.task_vars, probe, kind)
 
-    def _try(self, phase: str) -> dict[str, Any]:
-        if error := try_connections(self._modules, self.host, phase):
-            return {"failed": True, "msg": f"the connections cannot be tried after the write: {error}"}
-        return self._checked() if phase == TrialPhase.AFTER else {}
+    def _pass_probes(self) -> dict[str, Any]:
+        enter_of_batch(CheckPassed(BatchStep.PROBE), self.host)
+        return {}
 
-    def _try_other(self, host: str) -> dict[str, Any]:
-        """The task runs once, so it must not fail. The decision about the batch reads the sender's error."""
-        members = running_batch().members.values()
-        phase = TrialPhase.AFTER if any(member.write for member in members) else TrialPhase.BEFORE
-        is_undone = any(member.undone for member in members)
-        with as_delegate(self, self.variables):
-            try_connections(self._modules, host, TrialPhase.AGAIN if is_undone else phase)
+    def _note_failure(self, title: str, failure: dict[str, Any]) -> dict[str, Any]:
+        note_failure(self._record, title, failure)
         return {}

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 def main() -> None:
-    """Run a phase of a ``TrialSet``. With ``expectations``, find its targets first.
+    """Run a phase of a ``TrialSet``. With ``expectations``, find its targets first. Without a phase, do only that.
 
     ``write`` selects the source pods. Its keys ``runs``, ``changing`` and ``sysctls`` have the options of each module,
     the names of those that change rules, and the sysctls that the run sets to 1.
@@ -61,9 +61,9 @@ def _answer(params: Mapping[str, Any]) -> dict[str, Any]:
                                   params["write"]))}
 
 
-def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None,
+def _run(order: TrialSet, phase: str | None, expectations: Mapping[str, Any] | None,
          write: Mapping[str, Any] | None) -> TrialSet:
-    if phase != TrialPhase.BEFORE:
+    if phase and phase != TrialPhase.BEFORE:
         return repeat(order, phase)
     # A phase under the guard rarely needs this code, so it loads none of it.
     from ..expectations.trials.clients import NodeClients
@@ -73,6 +73,8 @@ def _run(order: TrialSet, phase: str, expectations: Mapping[str, Any] | None,
         from ..expectations.trials.targets import TargetFinder
         order = TargetFinder(node, from_json(expectations["request"]), _objects(node, expectations),
                              order).completed_order()
+    if not phase:
+        return order
     with ExitStack() as cleanup:
         choices = NodeClients(node, order, cleanup).choices
         if not write:

@@ -1,45 +1,75 @@
 ---
+# Each task is one round of plugin_utils/change/conductor/transaction.py, and does nothing unless that round is due.
+# Besides the hosts of the batch, a few helpers run these tasks. They only open connections.
 - name: Write a batch
   # Whatever the play says, a failure must lead to the rollback.
   ignore_errors: false
   ignore_unreachable: false
   any_errors_fatal: false
-  # This replaces the value of rollout.yml.
-  throttle: "{{ fleet_verdict.forks }}"
+  # This replaces the value of judge.yml.
+  throttle: "{{ fleet_batch.forks }}"
+  vars:
+    fleet_no_tasks: no_tasks.yml
   block:
-    - name: Begin {{ fleet_verdict.canary[inventory_hostname] | default(fleet_verdict.later[inventory_hostname]) }}
-      metal.nodenet._change_step:
-        step: begin
-      register: fleet_turn
+    - name: Take the steps of a write
+      block:
+        - name: Begin {{ fleet_batch['title'] }}
+          metal.nodenet._change_step:
+            step: begin
+            arguments: {title: "{{ fleet_batch['title'] }}"}
+          register: fleet_turn
 
-    - name: Change the nodes
-      ansible.builtin.include_tasks: "{{ fleet_verdict.write | default('checked_write') }}.yml"
-  rescue:
-    # The last task of the batch reports the error.
-    - name: Roll back
-      metal.nodenet._change_step:
-        step: undo
-        arguments:
-          failure:
-            name: "{{ ansible_failed_task.name }}"
-            action: "{{ ansible_failed_task.action }}"
-            result: "{{ ansible_failed_result }}"
-      register: fleet_undone
+        - name: Try the expected connections before the write
+          vars:
+            fleet_step: try_before
+          <<: &trials
+            metal.nodenet._change_step:
+              step: try
+              arguments: {step: "{{ fleet_step }}", sender: "{{ fleet_item }}"}
+            # An empty name stands for the controller.
+            loop: "{{ lookup('metal.nodenet._conductor', 'senders', fleet_step).get(inventory_hostname, []) }}"
+            loop_control:
+              loop_var: fleet_item
+              label: "{{ fleet_item or 'the controller' }}"
+            delegate_to: "{{ omit if fleet_item in ['', inventory_hostname] else fleet_item }}"
+            run_once: "{{ not lookup('metal.nodenet._conductor', 'senders', fleet_step) }}"
+            # The conductor decides what a sender without a result means.
+            ignore_errors: true
+            ignore_unreachable: true
 
-    - name: Find out whether the rollback has helped
-      ansible.builtin.include_tasks: try_again.yml
-      when: fleet_undone.tries_again
+        - name: Start the rollback timer, and write the rules
+          metal.nodenet._change_step:
+            step: write
+          when: fleet_turn.is_helper is undefined
 
-- name: Take back a node whose floating IP has not arrived on the other one
-  metal.nodenet._change_step:
-    step: take_back
-  when: fleet_turn.has_partner | default(false)
-  run_once: "{{ not fleet_verdict.has_moves }}"  # noqa: run-once[task]
+        - name: Run the probes
+          ansible.builtin.import_tasks: "{{ 'probes.yml' if fleet_batch.has_probes else fleet_no_tasks }}"
+          when: inventory_hostname in lookup('metal.nodenet._conductor', 'probing')
 
-- name: Stop unless the batch is confirmed
-  metal.nodenet._change_step:
-    step: end_batch
-    arguments:
-      is_first: "{{ inventory_hostname in fleet_verdict.canary }}"
-  register: fleet_batch
-  run_once: true  # noqa: run-once[task]
+        - name: Try the expected connections after the write
+          vars:
+            fleet_step: try_after
+          <<: *trials
+
+        - name: Confirm the change and stop the rollback timer
+          metal.nodenet._change_step:
+            step: confirm
+          when: fleet_turn.is_helper is undefined
+      rescue:
+        - name: Note the failure
+          metal.nodenet._change_step:
+            step: note_failure
+            arguments:
+              title: "{{ fleet_batch['title'] }}"
+              failure:
+                name: "{{ ansible_failed_task.name }}"
+                action: "{{ ansible_failed_task.action }}"
+                result: "{{ ansible_failed_result }}"
+
+        - name: Take the way back
+          ansible.builtin.include_tasks: finish.yml
+          when: not fleet_batch.has_moves
+
+    # The old node of a floating IP is confirmed later, and a node that is confirmed may have to go back, too.
+    - name: Finish a batch in which floating IPs move
+      ansible.builtin.import_tasks: "{{ 'finish.yml' if fleet_batch.has_moves else fleet_no_tasks }}"

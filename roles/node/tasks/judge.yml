@@ -2,22 +2,58 @@
 - name: Add the hosts without changes
   metal.nodenet._change_step:
     step: join
-  when: fleet_look.unjoined is exists
-  run_once: "{{ fleet_look.is_in_step and fleet_look.unjoined is not exists }}"  # noqa: run-once[task]
+  when: >-
+    not fleet_is_next_canary | default(false) and lookup('metal.nodenet._conductor', 'has_unjoined', fleet_look.review)
+  run_once: >-  # noqa: run-once[task]
+    {{ fleet_look.is_in_step and not lookup('metal.nodenet._conductor', 'has_unjoined', fleet_look.review) }}
 
-- name: Summarise the changes
+- name: "{{ 'Choose the next canary' if fleet_is_next_canary | default(false) else 'Summarise the changes' }}"
   metal.nodenet._change_step:
     step: summarise
+    arguments:
+      is_next_canary: "{{ fleet_is_next_canary | default(false) }}"
   register: fleet_verdict
   run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
 
-# For an import in an included file, ansible-core 2.18 evaluates the path again, without the host's variables.
-- name: Follow the verdict
-  ansible.builtin.include_tasks: "{{ fleet_verdict.next | default('no_tasks') }}.yml"
-  when: fleet_verdict.next | default('') is truthy
-  run_once: "{{ fleet_look.is_in_step and not fleet_verdict.next | default('') }}"  # noqa: run-once[task]
-- name: Report the entries that are left out
+# Hosts with the same item share one include.
+- name: Write the canary
+  ansible.builtin.include_tasks: batch.yml
+  loop: "{{ lookup('metal.nodenet._conductor', 'batches', fleet_look.review, true).get(inventory_hostname, []) }}"
+  loop_control:
+    loop_var: fleet_batch
+    label: "{{ fleet_batch['title'] }}"
+  run_once: >-  # noqa: run-once[task]
+    {{ fleet_look.is_in_step and not lookup('metal.nodenet._conductor', 'batches', fleet_look.review, true) }}
+
+- name: Write another canary if this one has shown nothing
+  ansible.builtin.include_tasks: judge.yml
+  vars:
+    fleet_is_next_canary: true
+  when: lookup('metal.nodenet._conductor', 'lacks_canary', fleet_look.review)
+  run_once: >-  # noqa: run-once[task]
+    {{ fleet_look.is_in_step and not lookup('metal.nodenet._conductor', 'lacks_canary', fleet_look.review) }}
+
+# The includes run in the order in which Ansible first sees them. With throttle, the first host answers first.
+- name: Write the other batches
+  throttle: 1
+  block:
+    - name: Write the other batches
+      ansible.builtin.include_tasks: batch.yml
+      loop: "{{ lookup('metal.nodenet._conductor', 'batches', fleet_look.review, false).get(inventory_hostname, []) }}"
+      loop_control:
+        loop_var: fleet_batch
+        label: "{{ fleet_batch['title'] }}"
+      run_once: >-  # noqa: run-once[task]
+        {{ fleet_look.is_in_step and not lookup('metal.nodenet._conductor', 'batches', fleet_look.review, false) }}
+
+# Ansible ignores the statistics of a task that fails, so the summary does not refuse the change itself.
+- name: >-
+    {{ {'refuse': 'Refuse the change', 'write_alone': 'Write without a guard'}.get(fleet_verdict.get('end'),
+       'Stop unless all is written') }}
   metal.nodenet._change_step:
-    step: fail_left_out
-  when: inventory_hostname in fleet_verdict.left_out | default([])
-  run_once: "{{ fleet_look.is_in_step and not fleet_verdict.left_out | default([]) }}"  # noqa: run-once[task]
+    step: end
+    arguments:
+      step: "{{ fleet_verdict.end }}"
+      left_out: "{{ fleet_verdict.left_out }}"
+  run_once: >-  # noqa: run-once[task]
+    {{ fleet_look.is_in_step and fleet_verdict.get('end') != 'refuse' and not fleet_verdict.get('left_out') }}

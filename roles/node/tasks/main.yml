@@ -22,9 +22,8 @@
   tags: *tags
   block:
     - name: Judge and write the changes
-      ansible.builtin.include_tasks:
-        file: "{{ 'new_nodes' if fleet_look.new_nodes | default('') is exists else 'judge' }}.yml"
-      when: >-
-        fleet_look.get('is_joined', false) or fleet_look.get('waits', false) or fleet_look.get('marker', '') is exists
+      ansible.builtin.include_tasks: "{{ lookup('metal.nodenet._conductor', 'after_look', fleet_look) or 'judge.yml' }}"
+      when: lookup('metal.nodenet._conductor', 'after_look', fleet_look) is truthy
       run_once: >-  # noqa: run-once[task]
-        {{ fleet_look.is_in_step | default(false) and fleet_look.marker is not exists }}
+        {{ fleet_look.is_in_step | default(false)
+           and not lookup('metal.nodenet._conductor', 'after_look', fleet_look) }}

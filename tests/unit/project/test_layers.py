@@ -89,7 +89,7 @@ def _reachable(folder: Path) -> dict[Path, set[Path]]:
 
 @pytest.mark.parametrize(("package", "layers"), [
     ("", [("export",), ("molecule", "preview", "diagnose"), ("change",), ("common",)]),
-    ("change", [("role",), ("write",), ("look", "report"), ("pin",), ("records", "journal"), ("judge",)]),
+    ("change", [("role",), ("write", "conductor"), ("look", "report"), ("pin",), ("records", "journal"), ("judge",)]),
     ("preview", [("",), ("proposal",), ("remarks",), ("controllers",), ("apply",), ("manifests",)]),
     ("diagnose/explain", [("",), ("path",), ("question",)])])
 def test_imports_of_the_controller_point_down(package, layers):

@@ -3,6 +3,6 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Records what has happened in this command, for the roles and the playbooks.
 
-Tasks add entries. Two pure functions read them: ``why_not`` says whether a host may take a step now, and ``result_of``
-gives the state of each node, the runs, and what can be undone.
+Tasks add entries, and pure functions read them. The conductor's ``next_round`` says what follows, and ``why_not``
+whether a host may still take its step. ``result_of`` gives the state of each node, the runs, and what can be undone.
 """

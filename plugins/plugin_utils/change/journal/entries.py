@@ -8,14 +8,14 @@ from __future__ import annotations
 import fcntl
 import json
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from ....module_utils.text_enum import TextEnum
 from ...common.run_store import run_folder
 from . import records
-from .records import BatchBegun, BatchRecord, JournalRecord, Resumed, RollbackTried, Stopped, Told
+from .records import BatchBegun, BatchRecord, JournalRecord, Resumed, RollbackTried, RoundBegun, Stopped, Told
 
 
 class JournalStep(TextEnum):
@@ -38,7 +38,8 @@ class JournalEntry(NamedTuple):
 
 
 #: What decides about the next step: the records of the last batch, and all that concern stops.
-OF_BATCH, OF_STOPS = (BatchBegun, BatchRecord, RollbackTried), (Stopped, Told, Resumed)
+OF_BATCH = (BatchBegun, BatchRecord, RoundBegun, records.SendersChosen, RollbackTried)
+OF_STOPS = (Stopped, Told, Resumed)
 _WHOLE, _BATCH, _STOPS = "nodenet-journal", "nodenet-journal-batch", "nodenet-journal-stops"
 
 
@@ -64,10 +65,19 @@ def current_entries() -> list[JournalEntry]:
     return [*_read(_BATCH), *_read(_STOPS)]
 
 
-@contextmanager
-def saving_lock() -> Iterator[None]:
+def saving_lock() -> AbstractContextManager[None]:
     """Let one task at a time save the result, so that no older one replaces a newer one."""
-    with open(_path("nodenet-result.lock"), "w", encoding="ascii") as lock:
+    return _locked("nodenet-result.lock")
+
+
+def round_lock() -> AbstractContextManager[None]:
+    """Let one host at a time ask for the next round of a batch."""
+    return _locked("nodenet-round.lock")
+
+
+@contextmanager
+def _locked(name: str) -> Iterator[None]:
+    with open(_path(name), "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
 

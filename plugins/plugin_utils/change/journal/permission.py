@@ -12,12 +12,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ...common.report.host_ranges import compact_hosts
 from . import records
 from .entries import JournalEntry, JournalStep
-from .records import UndoCause
+from .records import BatchStep, UndoCause
 
 
 @dataclass
@@ -27,7 +27,9 @@ class BatchMember:
     prepared: records.Prepared | None = None
     is_write_sent: bool = False
     write: records.WriteEnded | None = None
-    passed_checks: int = 0
+    #: The steps of ``CheckPassed``.
+    passed_checks: set[str] = field(default_factory=set)
+    failure: records.StepFailed | None = None
     is_confirm_sent: bool = False
     confirmed: records.Confirmed | None = None
     confirm_failure: records.ConfirmFailed | None = None
@@ -44,7 +46,9 @@ class BatchMember:
             case records.WriteEnded():
                 self.write = record
             case records.CheckPassed():
-                self.passed_checks += 1
+                self.passed_checks.add(record.step)
+            case records.StepFailed():
+                self.failure = self.failure or record
             case records.ConfirmSent():
                 self.is_confirm_sent = True
             case records.Confirmed():
@@ -61,22 +65,37 @@ class BatchMember:
         """What it has to do. Until that is known, it counts as a host with a guarded write."""
         return self.prepared or records.Prepared()
 
+    def has_passed(self, step: BatchStep) -> bool:
+        """Return whether it has taken a step of a write with success, or does not need that step."""
+        turn = self.turn
+        match step:
+            case BatchStep.PREPARE:
+                return self.prepared is not None
+            case BatchStep.TRY_BEFORE | BatchStep.TRY_AFTER:
+                return not turn.has_trials or step in self.passed_checks
+            case BatchStep.WRITE:
+                return not turn.writes or bool(self.write and not self.write.has_failed)
+            case BatchStep.PROBE:
+                return not turn.has_probes or step in self.passed_checks
+            case BatchStep.CONFIRM:
+                return not turn.is_guarded or self.confirmed is not None
+        return True
+
     @property
     def is_prepared(self) -> bool:
         """Whether it has passed all steps before the write, and has failed in none."""
-        has_failed = self.undo or self.confirm_failure or (self.write and self.write.has_failed)
-        return bool(self.prepared and not has_failed)
+        has_failed = self.failure or self.undo or self.confirm_failure or (self.write and self.write.has_failed)
+        return not has_failed and all(map(self.has_passed, (BatchStep.PREPARE, BatchStep.TRY_BEFORE)))
 
     @property
     def is_checked(self) -> bool:
         """Whether it has passed all steps before the confirmation."""
-        has_checks = self.passed_checks >= self.turn.probes + self.turn.has_trials
-        return self.is_prepared and (not self.turn.writes or bool(self.write and has_checks))
+        return self.is_prepared and all(map(self.has_passed, (BatchStep.WRITE, BatchStep.PROBE, BatchStep.TRY_AFTER)))
 
     @property
     def is_complete(self) -> bool:
         """Whether it has passed all steps."""
-        return self.is_checked and bool(self.confirmed or not self.turn.is_guarded)
+        return self.is_checked and self.has_passed(BatchStep.CONFIRM)
 
     @property
     def is_taken_back(self) -> bool:
@@ -110,11 +129,40 @@ class JournalBatch:
     def __init__(self, entries: Sequence[JournalEntry]) -> None:
         self.begun = records.BatchBegun()
         self.members: dict[str, BatchMember] = {}
+        self._rounds: list[records.RoundBegun] = []
+        self._other_senders: Sequence[str] = ()
         for record, host in entries:
-            if isinstance(record, records.BatchBegun):
-                self.begun, self.members = record, {name: BatchMember() for name in record.hosts}
-            elif isinstance(record, records.BatchRecord) and host in self.members:
-                self.members[host].add(record)
+            match record:
+                case records.BatchBegun():
+                    self.begun, self.members = record, {name: BatchMember() for name in record.hosts}
+                    self._rounds, self._other_senders = [], ()
+                case records.RoundBegun():
+                    self._rounds.append(record)
+                case records.SendersChosen():
+                    self._other_senders = record.hosts
+                case records.BatchRecord() if host in self.members:
+                    self.members[host].add(record)
+
+    @property
+    def last_round(self) -> records.RoundBegun | None:
+        """The round that has begun last."""
+        return self._rounds[-1] if self._rounds else None
+
+    def was_asked(self, step: BatchStep, host: str) -> bool:
+        """Return whether a round has given a host this step."""
+        return any(begun.step == step and host in begun.hosts for begun in self._rounds)
+
+    @property
+    def failed_hosts(self) -> list[str]:
+        """Between two rounds: the hosts that have failed, or have not passed a step for which they were asked."""
+        missed = {host for begun in self._rounds for host in begun.hosts
+                  if host in self.members and not self.members[host].has_passed(BatchStep(begun.step))}
+        return [host for host, member in self.members.items() if member.failure or host in missed]
+
+    @property
+    def senders(self) -> list[str]:
+        """All who try connections. An empty name stands for the controller."""
+        return [*(host for host, member in self.members.items() if member.turn.has_trials), *self._other_senders]
 
     @property
     def unconfirmed(self) -> list[str]:
@@ -143,10 +191,15 @@ def why_not(entries: Sequence[JournalEntry], host: str, step: JournalStep) -> st
     if member and step in (JournalStep.WRITE, JournalStep.CONFIRM):
         behind = [name for name, other in batch.members.items()
                   if not (other.is_prepared if step == JournalStep.WRITE else other.is_checked)]
-        return f"{compact_hosts(behind)} has failed in the same batch" if behind else ""
+        return failed_beside(behind) if behind else ""
     if not batch.unconfirmed or (step == JournalStep.UNGUARDED and member and member.is_complete):
         return ""
     return f"the run has stopped, because {compact_hosts(batch.unconfirmed)} is not confirmed"
+
+
+def failed_beside(hosts: Sequence[str]) -> str:
+    """Return the reason of a host that is held back by other hosts."""
+    return f"{compact_hosts(hosts)} has failed in the same batch"
 
 
 def stop_of(entries: Sequence[JournalEntry], host: str = "") -> records.Stopped | None:

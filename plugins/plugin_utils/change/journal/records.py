@@ -63,8 +63,48 @@ class BatchBegun(JournalRecord):
     #: How many batches in a row have been canaries, with this one.
     canaries: int = 0
     play: str = ""
-    #: See ``ConfirmationOrder``.
+    #: See ``ConfirmationOrder``. Without ``confirmations``, all hosts are confirmed at once.
     swapped: Sequence[str] = ()
+    confirmations: Sequence[Sequence[str]] = ()
+    #: Other hosts that run the tasks of the batch. Their processes open connections at the same time.
+    helpers: Sequence[str] = ()
+
+
+class BatchStep(TextEnum):
+    """What the hosts of a batch do together. ``conductor/transaction.py`` has the order."""
+
+    #: Install packages, and find the connections to try.
+    PREPARE = "prepare"
+    CHOOSE_SENDERS = "choose_senders"
+    TRY_BEFORE = "try_before"
+    ALLOW_WRITE = "allow_write"
+    WRITE = "write"
+    PROBE = "probe"
+    TRY_AFTER = "try_after"
+    ALLOW_CONFIRM = "allow_confirm"
+    CONFIRM = "confirm"
+    UNDO = "undo"
+    TRY_AGAIN = "try_again"
+    #: Undo a confirmed host, because the other node of its floating IP is not confirmed.
+    TAKE_BACK = "take_back"
+
+
+@dataclass(frozen=True)
+class RoundBegun(JournalRecord):
+    """These hosts are asked to take a step of the running batch."""
+
+    #: A ``BatchStep``.
+    step: str
+    hosts: Sequence[str]
+    #: Tells its task from the one before it.
+    task: str = ""
+
+
+@dataclass(frozen=True)
+class SendersChosen(JournalRecord):
+    """Who tries the running batch besides its own hosts. An empty name stands for the controller."""
+
+    hosts: Sequence[str]
 
 
 @dataclass(frozen=True)
@@ -129,13 +169,12 @@ class BatchRecord(JournalRecord):
 
 @dataclass(frozen=True)
 class Prepared(BatchRecord):
-    """The host has its packages, and has tried its connections."""
+    """The host has its packages, and knows its connections."""
 
     writes: bool = True
     is_guarded: bool = True
     has_trials: bool = False
-    #: The number of its probes. All probe tasks count as one.
-    probes: int = 0
+    has_probes: bool = False
     #: See ``marks_of`` and ``Reach``.
     marks: Sequence[str] = ()
     reach: Sequence[Any] = ()
@@ -163,7 +202,10 @@ class WriteEnded(BatchRecord):
 
 @dataclass(frozen=True)
 class CheckPassed(BatchRecord):
-    """One probe, the probe tasks, or the connections after the write."""
+    """The host has passed all its probes, or has tried its connections."""
+
+    #: A ``BatchStep``.
+    step: str
 
 
 @dataclass(frozen=True)
@@ -200,6 +242,15 @@ class UndoCause(TextEnum):
     HELD_BACK = "held back"
     #: It is confirmed, but the other node of its floating IP is not.
     PARTNER = "partner"
+
+
+@dataclass(frozen=True)
+class StepFailed(BatchRecord):
+    """Why a step has failed on the host, or why a decision keeps it from the next one."""
+
+    error: str
+    #: An ``UndoCause``.
+    cause: str = UndoCause.FAILED
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pickle
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -18,16 +18,6 @@ from ....module_utils.system.system_change import SystemChange
 from ...common.files import write_private
 from ...common.report.results import results_folder
 from .host_settings import HostSettings
-
-
-class HostBatch(NamedTuple):
-    """The turn that the verdict has given a host. The journal has what becomes of it."""
-
-    hosts: Sequence[str]
-    #: What the output calls it.
-    title: str
-    #: Whether it is the first of the batches that remain.
-    is_first: bool
 
 
 class StepResult(NamedTuple):
@@ -78,8 +68,6 @@ class HostRecord:
     #: Whether the review has the changes of the host, and whether a verdict has approved them.
     is_joined: bool = False
     is_approved: bool = False
-    #: None once its turn has begun.
-    batch: HostBatch | None = None
     #: Why the host has failed, and whether that is a refusal.
     error: str = ""
     is_refused: bool = False

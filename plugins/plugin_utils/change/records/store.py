@@ -86,6 +86,35 @@ def _moved_on(floating: FleetFloatingIP) -> list[str]:
     return [*floating.left, *new_hosts] if floating.left and (new_hosts or follows_pod) else []
 
 
+class PlannedBatch(NamedTuple):
+    """A batch that has not begun. The journal has what becomes of it."""
+
+    #: What the output calls it.
+    title: str
+    hosts: Sequence[str]
+    #: See ``BatchBegun``.
+    helpers: Sequence[str]
+    #: Whether it is the first of the batches that remain.
+    is_canary: bool
+    #: Whether it needs the tasks for probes, and those for floating IPs that move between its hosts.
+    has_probes: bool
+    has_moves: bool
+    #: How many hosts Ansible serves at once.
+    forks: int
+
+
+@dataclass
+class OpenLooks:
+    """What the looks of one use leave to the tasks that follow."""
+
+    #: A change of some host needs the entries and routes of all hosts.
+    needs_verdict: bool = False
+    #: A look ends only when other nodes have been asked.
+    has_waiting: bool = False
+    #: A look has not added its host to the review, because the host has no changes.
+    has_unjoined: bool = False
+
+
 @dataclass
 class ReviewedUse:
     """One use of a role in one play, with all its batches."""
@@ -121,6 +150,10 @@ class ReviewedUse:
     written_batches: int = 0
     #: The run of the hosts that were judged last; empty if none of them is written in a batch.
     run_id: str = ""
+    batches: list[PlannedBatch] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        self.batches = list(map(PlannedBatch._make, self.batches))
 
 
 @dataclass
@@ -128,6 +161,8 @@ class ReviewStore:
     """The index of the records. Methods that change something need :meth:`locked`."""
 
     uses: list[ReviewedUse] = field(default_factory=list)
+    #: By the name of a use, which may have no record yet.
+    looks: dict[str, OpenLooks] = field(default_factory=dict)
     #: Whether the summary of a check waits for later uses.
     is_summary_due: bool = False
     #: The union of ``UseReview.counted`` for all summaries.
@@ -144,8 +179,9 @@ class ReviewStore:
     def read(cls) -> ReviewStore:
         """Return the index as it is now."""
         path = results_folder(_FOLDER) / _INDEX
-        fields = json.loads(path.read_bytes()) if path.exists() else {"uses": []}
-        return cls(**{**fields, "uses": [ReviewedUse(**use) for use in fields["uses"]]})
+        fields = json.loads(path.read_bytes()) if path.exists() else {"uses": [], "looks": {}}
+        return cls(**{**fields, "uses": [ReviewedUse(**use) for use in fields["uses"]],
+                      "looks": {name: OpenLooks(**looks) for name, looks in fields["looks"].items()}})
 
     @classmethod
     @contextmanager
@@ -172,6 +208,10 @@ class ReviewStore:
     def use(self, name: str) -> ReviewedUse | None:
         """Return a use; None if it has no record yet."""
         return next((use for use in self.uses if use.name == name), None)
+
+    def looks_of(self, name: str) -> OpenLooks:
+        """Return what the looks of a use have left open."""
+        return self.looks.setdefault(name, OpenLooks())
 
     @property
     def parts(self) -> list[ReviewedUse]:
@@ -228,16 +268,6 @@ def read_record(review: str, host: str) -> HostChanges | None:
 def read_records(review: str, hosts: Iterable[str]) -> dict[str, HostChanges]:
     """Return the records that some hosts have."""
     return {host: record for host in hosts if (record := read_record(review, host))}
-
-
-def marker_of(use_name: str) -> Path:
-    """Return the file that exists if a change of some host needs the entries and routes of all hosts."""
-    return _folder() / f"{use_name}.compares"
-
-
-def unjoined_marker_of(use_name: str) -> Path:
-    """Return the file that exists if the look has not added all hosts to the review."""
-    return _folder() / f"{use_name}.unjoined"
 
 
 def file_name(role: str) -> str:

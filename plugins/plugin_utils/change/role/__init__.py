@@ -6,18 +6,16 @@
 Only the first task reads Ansible's variables: see ``entry.py``. Each task returns its result, and the command gets one
 summary.
 
-Each task in ``roles/node/tasks`` is a step of the action plugin ``_change_step``:
+Each task in ``roles/node/tasks`` is a step of the action plugin ``_change_step``. Conditions ask ``questions.py``.
 
 =================== ================================= ==================================================
 tasks               code                              what happens
 =================== ================================= ==================================================
 ``main.yml``        entry.py, cluster.py, looking.py  reads the variables and the cluster, looks at the node
 ``new_nodes.yml``   new_nodes.py                      gives a new node the options of the others
-``judge.yml``       judging.py, summary.py            judges all hosts, prints the summary, chooses what is next
-``refuse.yml``      look/clearance.py                 fails the hosts of a refused run
-``rollout.yml``     rollout.py, write/batches.py      includes ``batch.yml`` once for each batch
-``batch.yml``       write/guarded.py, write/undo.py   writes a batch, and rolls it back after a failure
-``write_alone.yml`` rollout.py                        replaces batches and guard if hosts can overtake others
-``undo.yml``        undoing.py, write/last_command.py selects a run that has ended, and undoes it
+``judge.yml``       judging.py, summary.py            judges all hosts, prints the summary, includes the batches
+``batch.yml``       rollout.py, ../conductor          writes a batch, with ``probes.yml`` if it has probes
+``finish.yml``      the same                          confirms later hosts, or rolls the batch back
+playbook rollback   undoing.py, write/last_command.py selects a run that has ended, and undoes it
 =================== ================================= ==================================================
 """

@@ -26,10 +26,10 @@ from ..look.modules import NodeModules
 from ..look.node_plan import node_plan
 from ..records.host_changes import HostChanges
 from ..records.machines import noted_machines
-from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_records
+from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, read_records
 from ..write.earlier_runs import with_earlier_runs
 from .playbook_uses import role_uses
-from .rollout import batches_result, plan_rollout
+from .rollout import plan_rollout
 from .summary import RUN, add_failed_hosts, end_use, show_review, statistics_of
 from .uses import RecordedUse, review_uses
 
@@ -76,13 +76,13 @@ def join_unchanged(modules: NodeModules) -> dict[str, Any]:
 def summarise(record: HostRecord, hosts: PlayHosts) -> dict[str, Any]:
     """Judge the changes, unless the task of another host has done that.
 
-    Return the statistics, and in ``next`` the file with the tasks that follow.
+    Return the statistics, and in ``end`` the step of the role's last task; an empty text if it has none.
     """
     statistics = {}
     with ReviewStore.locked() as store:
         use = store.use(record.review)
         if use is None:
-            return {"next": ""}
+            return {"end": ""}
         is_due = hosts.are_all_in(use) if use.is_check else hosts.is_in_step or record.host in use.waiting
         if use.waiting and is_due:
             records = _covered_records(use, hosts)
@@ -94,18 +94,18 @@ def summarise(record: HostRecord, hosts: PlayHosts) -> dict[str, Any]:
     entries, asking = current_entries(), hosts.batch if hosts.is_in_step else [record.host]
     if any(untold_refusal(entries, host) if use.is_check else why_not(entries, host, JournalStep.BATCH)
            for host in asking):
-        return {"next": "refuse", **statistics}
+        return {"end": "refuse", **statistics}
     if use.is_check:
-        return {"next": "", **statistics}
+        return {"end": "", **statistics}
     if not hosts.is_in_step:
-        return {"next": "write_alone", **statistics}
-    return {"next": "rollout" if use.run_id else "", **batches_result(use.name, hosts.batch), **statistics}
+        return {"end": "write_alone", **statistics}
+    return {"end": "end_batch" if use.run_id else "", **statistics}
 
 
 def _judge_writes(store: ReviewStore, use: ReviewedUse, records: list[HostRecord], hosts: PlayHosts) -> None:
     """Approve the waiting hosts unless they are refused, and give those that have work their batches."""
-    changes, use.waiting, use.run_id = read_records(use.name, use.waiting), [], ""
-    marker_of(use.name).unlink(missing_ok=True)
+    changes, use.waiting, use.run_id, use.batches = read_records(use.name, use.waiting), [], "", []
+    store.looks_of(use.name).needs_verdict = False
     notes: VerdictNotes | None = VerdictNotes()
     if any(own.needs_verdict or own.error for own in changes.values()):
         notes = _earlier_verdict(store, use, changes, hosts) or _new_verdict(store, use, changes, hosts)

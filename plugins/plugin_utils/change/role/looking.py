@@ -45,7 +45,7 @@ from ..look.system_changes import note_system_changes
 from ..look.task_output import PACKAGES, task_result
 from ..records.host_changes import HostChanges
 from ..records.machines import note_machines
-from ..records.store import ReviewedUse, ReviewStore, add_record, marker_of, read_record, unjoined_marker_of
+from ..records.store import ReviewedUse, ReviewStore, add_record, read_record
 from ..report.window import describe_selection
 from ..write.earlier_runs import guard_problem, with_earlier_runs
 from ..write.node_write import install_packages
@@ -55,7 +55,7 @@ from ..write.undo import roll_back_run
 from .entry import HostEntry
 from .filter_checks import refuse_unfiltered
 from .left_out import has_left_out, note_left_out
-from .new_nodes import new_nodes_marker, other_nodes, waits_for_others
+from .new_nodes import other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
 from .play_hosts import with_other_hosts
 from .play_nodes import add_hosts, closed_beyond_limit, waits_for_hosts
@@ -106,9 +106,7 @@ class HostLook:
         if result.get("failed") and not self._task.ignore_errors:
             # Ansible prints all fields of a failure, and the host runs no task that reads them.
             return result
-        return {**result, "is_joined": record.is_joined, "marker": str(marker_of(record.review)),
-                "waits": self._waits, "new_nodes": str(new_nodes_marker(record.review)),
-                "unjoined": str(unjoined_marker_of(record.review)),
+        return {**result, "is_joined": record.is_joined, "waits": self._waits, "review": record.review,
                 "is_in_step": not free_strategy(self._task.get_play())}
 
     def _begin(self) -> None:
@@ -185,8 +183,9 @@ class HostLook:
             return self._finish(modules, installed, done)
         self._waits = True
         record.save()
-        new_nodes_marker(record.review).touch()
-        marker_of(record.review).touch()
+        with ReviewStore.locked() as store:
+            looks = store.looks_of(record.review)
+            looks.has_waiting = looks.needs_verdict = True
         return modules.steps.with_ansible_fields(done)
 
     def _finish_waiting(self, settings: HostSettings) -> dict[str, Any]:
@@ -213,7 +212,8 @@ class HostLook:
         if not self._request.is_first_play:
             note_left_out(modules)
         if has_left_out():
-            marker_of(record.review).touch()
+            with ReviewStore.locked() as store:
+                store.looks_of(record.review).needs_verdict = True
         self._add_to_review(modules)
         self._enter_look()
         if Display().verbosity > 2:
@@ -319,7 +319,8 @@ class HostLook:
             self._warn_about_partial_review(modules)
             return
         record.save()
-        unjoined_marker_of(record.review).touch()
+        with ReviewStore.locked() as store:
+            store.looks_of(record.review).has_unjoined = True
 
     def _changes(self, modules: NodeModules) -> HostChanges:
         """Return the changes, with their effects together with those that earlier roles have found on the host."""
@@ -369,7 +370,7 @@ class HostLook:
                 setattr(use, name, getattr(use, name) or value)
             record.save()
             add_record(use, changes)
-            marker_of(record.review).touch()
+            store.looks_of(record.review).needs_verdict = True
 
     def _new_use(self, store: ReviewStore) -> ReviewedUse:
         request, variables = self._request, self._variables

@@ -15,7 +15,6 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -35,7 +34,7 @@ from ..look.host_record import HostRecord
 from ..look.host_settings import HostSettings
 from ..look.host_steps import HostSteps
 from ..look.offers import NodeOffer, note_offer, noted_offer, noted_offers
-from ..records.store import marker_of
+from ..records.store import ReviewStore
 from ..report.containers import CONTAINER_GROUP
 from .play_nodes import ask_other_host, hosts_to_ask
 from .protections import free_strategy
@@ -44,11 +43,6 @@ from .protections import free_strategy
 _ENOUGH, _MOST_HOSTS = 3, 20
 #: The hosts that should have been read, unless they have an offer.
 _WANTED = HostNotes("wanted-offers")
-
-
-def new_nodes_marker(review: str) -> Path:
-    """Return the file that exists while the look of a new node waits."""
-    return marker_of(f"{review}.new")
 
 
 def waits_for_others(settings: HostSettings, variables: Variables) -> bool:
@@ -61,7 +55,8 @@ def choose_hosts(action: Any, variables: Variables, review: str) -> dict[str, An
     """Return the result of the task: the hosts to read. With the ConfigMap, a new node needs none."""
     is_in_step = not free_strategy(task_of(action).get_play())
     if is_in_step:
-        new_nodes_marker(review).unlink(missing_ok=True)
+        with ReviewStore.locked() as store:
+            store.looks_of(review).has_waiting = False
     batch = set(variables.raw["ansible_play_batch"]) if is_in_step else {variables.raw["inventory_hostname"]}
     asking = [HostRecord.read(host).settings for host, offer in noted_offers().items()
               if host in batch and offer["asks"] and not offer["is_configured"]]

@@ -1,47 +1,52 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Conducts the write: chooses the batches, begins each, and ends the run after one that has failed.
+"""Divides a write into batches, begins each, and ends the run after one that has failed.
 
-``roles/node/tasks/rollout.yml`` includes the tasks of a batch once for the hosts that have the same batch.
+``roles/node/tasks/judge.yml`` includes the tasks of a batch once for its hosts and its helpers.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleError
 
 from ....module_utils.messages import printable
+from ...common.node.running_guards import RUNNING_GUARDS
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.output import show_report
 from ...common.report.values import first_of
 from ...common.runtime.private_names import hide_source, task_of
+from ...common.runtime.running_playbook import running_play_id
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.step import INPUT_ERRORS
 from ..journal.entries import JournalStep, all_entries, current_entries, enter
-from ..journal.permission import stop_of
-from ..journal.records import Looked, RunNamed
+from ..journal.permission import JournalBatch, stop_of
+from ..journal.records import Looked, RunNamed, Stopped
 from ..journal.result import batch_failures
 from ..look.clearance import note_refusal, note_told, stop_unless_allowed
-from ..look.host_record import HostBatch, HostRecord
+from ..look.host_record import HostRecord
 from ..look.host_settings import HostSettings
 from ..look.host_steps import failure_of_execution
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError
 from ..records.host_changes import HostChanges
-from ..records.store import ReviewedUse, ReviewStore, read_records
+from ..records.store import PlannedBatch, ReviewedUse, ReviewStore, read_records
 from ..write import runs
-from ..write.batches import ChangeKind
+from ..write.batches import ChangeKind, groups_of
 from ..write.commands import Reach, undo_commands_for
 from ..write.decision import judge_again
-from ..write.guarded import announce_run, begin_write, can_try
+from ..write.guarded import BatchNode, announce_run
 from ..write.node_write import NodeWrite, install_packages, refused_task
 from ..write.run_ids import new_run_id
 from ..write.running_batch import RunningBatch, batches_of, limits_of, needs_canary, running_batch
+from ..write.undo import failure_of_task
 
 _Hosts = Mapping[str, tuple[HostRecord, HostSettings]]
+#: A canary is usually tried by two other hosts and by the controller.
+_MOST_HELPERS = 3
 
 
 def _with_settings(records: Sequence[HostRecord]) -> dict[str, tuple[HostRecord, HostSettings]]:
@@ -50,7 +55,7 @@ def _with_settings(records: Sequence[HostRecord]) -> dict[str, tuple[HostRecord,
 
 def plan_rollout(store: ReviewStore, use: ReviewedUse, records: Sequence[HostRecord],
                  changes: Mapping[str, HostChanges], order: Sequence[str]) -> None:
-    """Give each approved host that has work its batch. The caller holds the lock, and saves the records."""
+    """Give each approved host that has work its batch. The caller holds the lock."""
     approved = _with_settings(records)
     if not any(record.work or settings.is_removal for record, settings in approved.values()):
         return
@@ -61,21 +66,30 @@ def plan_rollout(store: ReviewStore, use: ReviewedUse, records: Sequence[HostRec
                if settings.window.has_guard and (record.changes_traffic or settings.window.has_current_endpoints)}
     if guarded and _is_blocked(use):
         return
-    waves = _assign_batches(store, use, writing, changes, order)
+    waves = _assign_batches(store, use, writing, changes, [host for host in order if host in approved])
     use.run_id = _run_of(guarded, waves) if guarded else new_run_id()
 
 
 def _assign_batches(store: ReviewStore, use: ReviewedUse, writing: _Hosts, changes: Mapping[str, HostChanges],
                     order: Sequence[str]) -> int:
-    """Put the batch of each host into its record. Return the most waves that a batch has."""
+    """Plan the batches of a use. Return the most waves that one has. ``order``: all hosts that can run their tasks."""
     hosts = [host for host in order if host in writing]
     limits = limits_of(writing[hosts[0]][1].window_settings)
     ranked = {host: _with_built_in(changes[host], writing[host][0]) for host in hosts if host in changes}
-    batches = batches_of(hosts, ranked, store.verdict_notes.moves.values(), limits, use.written_batches)
+    moves = store.verdict_notes.moves.values()
+    batches = batches_of(hosts, ranked, moves, limits, use.written_batches)
+    has_senders = any(settings.expectations.entries and settings.window.tries_connections
+                      for _record, settings in writing.values())
+    use.batches = []
     for position, batch in enumerate(batches):
-        title = f"batch {position + 1} of {len(batches)}, {compact_hosts(batch)}"
-        for host in batch:
-            writing[host][0].batch = HostBatch(batch, title, is_first=position == 0)
+        # Ansible runs includes in the order in which it first sees them, so the first host takes part in all.
+        needs_order = position > 0 and len(batches) > 2 and order[0] not in batch
+        helpers = [host for host in order if host not in batch][:_MOST_HELPERS if has_senders else int(needs_order)]
+        windows = [writing[host][1].window for host in batch]
+        use.batches.append(PlannedBatch(
+            f"batch {position + 1} of {len(batches)}, {compact_hosts(batch)}", batch, helpers, is_canary=position == 0,
+            has_probes=any(window.probes or window.probe_tasks for window in windows),
+            has_moves=len(groups_of(batch, moves)) < len(batch), forks=limits.forks))
     # A batch that tests no edit is no canary for the next batch of the play.
     if any(ChangeKind.of(changes[host]) == ChangeKind.EDIT for host in hosts):
         use.written_batches += len(batches)
@@ -87,46 +101,29 @@ def _with_built_in(changes: HostChanges, record: HostRecord) -> HostChanges:
     return changes._replace(joint=changes.joint._replace(triable=changes.joint.triable + bool(record.built_in)))
 
 
-def _waiting_hosts(review: str, hosts: Sequence[str]) -> _Hosts:
-    records = map(HostRecord.read, hosts)
-    return _with_settings([record for record in records if record.review == review and record.batch])
+def lacks_canary(use: ReviewedUse) -> str:
+    """Return why the next node is a canary again; an empty text if it is not."""
+    batch = running_batch()
+    is_after_canary = batch.begun.name.startswith(f"{use.name} ") and batch.begun.canaries and not batch.unconfirmed
+    is_planned = any(planned.is_canary for planned in use.batches)
+    return needs_canary() if is_after_canary and use.batches and not is_planned else ""
 
 
-def batches_result(review: str, hosts: Sequence[str]) -> dict[str, Any]:
-    """Return the result that tells the tasks of the rollout when each host is written, and which tasks it needs."""
-    waiting = _waiting_hosts(review, hosts)
-    batches = {host: record.batch for host, (record, _settings) in waiting.items() if record.batch}
-    all_settings = [settings for _record, settings in waiting.values()]
-    return {"canary": {host: batch.title for host, batch in batches.items() if batch.is_first},
-            "later": {host: batch.title for host, batch in batches.items() if not batch.is_first},
-            "forks": min((settings.window_settings.play.forks for settings in all_settings), default=1),
-            "write": _write_tasks(waiting), "has_moves": bool(ReviewStore.read().verdict_notes.moves)}
-
-
-def _may_try(record: HostRecord, settings: HostSettings) -> bool:
-    """Return whether a waiting host needs the tasks for trials. Only a look that finds changes knows that."""
-    gets_changes_later = record.missing or (settings.window.has_current_endpoints and not record.changes_traffic)
-    return can_try(record, settings) or bool(gets_changes_later and settings.window.tries_connections)
-
-
-def _write_tasks(hosts: _Hosts) -> str:
-    """Return the name of the shortest file of tasks that has the checks of all hosts."""
-    if any(_may_try(record, settings) for record, settings in hosts.values()) or ReviewStore.read().verdict_notes.moves:
-        return "checked_write"
-    has_probes = any(settings.window.probes or settings.window.probe_tasks for _record, settings in hosts.values())
-    return "probed_write" if has_probes else "write"
-
-
-def _choose_next_canary(review: str, hosts: Sequence[str]) -> bool:
-    """Divide the hosts that remain again, so that the first of them is written alone. Return whether any remain."""
+def choose_next_canary(review: str, order: Sequence[str]) -> None:
+    """Divide the hosts that remain again, so that the first of them is written alone."""
     with ReviewStore.locked() as store:
-        use, waiting = store.use(review), _waiting_hosts(review, hosts)
-        if use and waiting:
-            use.written_batches = 0
-            _assign_batches(store, use, waiting, read_records(review, waiting), hosts)
-        for record, _settings in waiting.values():
-            record.save()
-    return bool(waiting)
+        use = store.use(review)
+        if not (use and (reason := lacks_canary(use))):
+            return
+        approved = _with_settings([record for record in map(HostRecord.read, order)
+                                   if record.review == review and record.is_approved])
+        waiting = {host: approved[host] for batch in use.batches for host in batch.hosts if host in approved}
+        if not waiting:
+            use.batches = []
+            return
+        use.written_batches = 0
+        _assign_batches(store, use, waiting, read_records(review, waiting), list(approved))
+    show_report([reason])
 
 
 def _is_blocked(use: ReviewedUse) -> bool:
@@ -157,13 +154,17 @@ def _run_of(guarded: _Hosts, waves: int) -> str:
     return run_id
 
 
-def begin_turn(modules: NodeModules, read_again: Callable[[HostSettings, str], HostSettings]) -> dict[str, Any]:
-    """Begin the batch of a host, and return the result of ``begin_write``. Raises ``StoppedError``.
+def begin_turn(modules: NodeModules, title: str, read_again: Callable[[HostSettings, str], HostSettings],
+               remaining: Collection[str]) -> dict[str, Any]:
+    """Begin a batch, and return the result of ``BatchNode.prepare`` for one of its hosts. Raises ``StoppedError``.
 
     ``read_again``: returns the settings with the objects of this moment, which hosts with the same text share.
+    ``remaining``: the hosts that are still in the play.
     """
     record, settings = modules.record, modules.settings
-    name, may_try = _enter_batch(modules), _may_try(record, settings)
+    name = batch_name(record.review, title)
+    if not _enter_batch(modules, title, name):
+        return {**shown_as_skipped(), "is_helper": True}
     try:
         if settings.window.has_current_endpoints and settings.clusters:
             record.settings = read_again(settings, name)
@@ -172,11 +173,8 @@ def begin_turn(modules: NodeModules, read_again: Callable[[HostSettings, str], H
         # With new commands, the modules can read rules that the look could not.
         if installed.get("changed") or modules.settings.checksums != settings.checksums:
             judge_again(modules)
-        if not may_try:
-            # The batch may lack the tasks for connections that only the second look has found.
-            record.built_in = ""
         record.save()
-        return modules.steps.with_ansible_fields({**installed, **begin_write(modules)})
+        return modules.steps.with_ansible_fields({**installed, **BatchNode(modules, remaining).prepare()})
     except HostRefusedError as error:
         return refused_task(str(error))
     except AnsibleError as error:
@@ -185,19 +183,35 @@ def begin_turn(modules: NodeModules, read_again: Callable[[HostSettings, str], H
         return {"failed": True, "msg": str(error)}
 
 
-def _enter_batch(modules: NodeModules) -> str:
-    """Begin the batch of a host, unless another of its hosts has done that. Return its name."""
-    record = modules.record
-    batch, record.batch = record.batch or HostBatch([modules.host], "", False), None
-    name = f"{record.review} {min(batch.hosts)}"
+def batch_name(review: str, title: str) -> str:
+    """Return what tells a batch from all others of the command."""
+    return f"{review} {title}"
+
+
+def _enter_batch(modules: NodeModules, title: str, name: str) -> bool:
+    """Begin a batch, unless another of its hosts has done that. Return False for a helper."""
     with ReviewStore.locked() as store:
-        use = store.use(record.review)
-        if use and running_batch().begun.name != name:
-            stop_unless_allowed(modules.host, JournalStep.BATCH, task_of(modules.action))
-            forks = modules.settings.window_settings.play.forks
-            RunningBatch(batch.hosts, forks).begin(use.run_id, batch.is_first, name)
-    record.save()
-    return name
+        use = store.use(modules.record.review)
+        planned = next((batch for batch in use.batches if batch.title == title), None) if use else None
+        if not (use and planned):
+            return modules.host in running_batch().members
+        if modules.host not in planned.hosts:
+            return False
+        stop_unless_allowed(modules.host, JournalStep.BATCH, task_of(modules.action))
+        use.batches.remove(planned)
+        RunningBatch(planned.hosts, planned.forks).begin(use.run_id, planned.is_canary, name, planned.helpers)
+    return True
+
+
+def note_failure(record: HostRecord, title: str, failure: Mapping[str, Any]) -> None:
+    """Enter that a task of a batch has failed on a host. ``failure``: see ``failure_of_task``."""
+    entries, failed = current_entries(), failure_of_task(failure)
+    batch = JournalBatch(entries)
+    RUNNING_GUARDS.discard(record.host)
+    if batch.begun.name == batch_name(record.review, title) and record.host in batch.members:
+        enter(failed, record.host)
+    elif not stop_of(entries, record.host):
+        enter(Stopped(f"{record.host}: {failed.error}", running_play_id()))
 
 
 def write_alone(modules: NodeModules) -> dict[str, Any]:
@@ -213,24 +227,19 @@ def write_alone(modules: NodeModules) -> dict[str, Any]:
     return {**result, "changed": bool(result.get("changed") or installed.get("changed"))}
 
 
-def end_batch(record: HostRecord, task: Any, hosts: Sequence[str], is_first: bool) -> dict[str, Any]:
+def end_batch(host: str, task: Any) -> dict[str, Any]:
     """Fail unless each host of the last batch is confirmed. The task runs once, so that ends the play for all hosts.
 
-    If the play rescues or ignores the failure, later writes still stop. ``is_first``: the batches that follow can
-    still change. The result says in ``needs_canary`` whether they have.
+    If the play rescues or ignores the failure, later writes still stop.
     """
     entries = current_entries()
-    if not stop_of(entries, record.host) and (failures := batch_failures(entries)):
+    if not stop_of(entries, host) and (failures := batch_failures(entries)):
         hosts_by_reason: dict[str, list[str]] = {}
-        for host, reason in failures.items():
-            hosts_by_reason.setdefault(reason, []).append(host)
-        note_told(record.host)
+        for failed_host, reason in failures.items():
+            hosts_by_reason.setdefault(reason, []).append(failed_host)
+        note_told(host)
         hide_source(task)
         reasons = (f"{compact_hosts(failed)}: {reason}" for reason, failed in hosts_by_reason.items())
         return {"failed": True, "msg": first_of(reasons, ". ")}
-    stop_unless_allowed(record.host, JournalStep.BATCH, task)
-    reason = needs_canary() if is_first else ""
-    has_new_batches = bool(reason) and _choose_next_canary(record.review, hosts)
-    if has_new_batches:
-        show_report([reason])
-    return {"needs_canary": has_new_batches}
+    stop_unless_allowed(host, JournalStep.BATCH, task)
+    return {}

@@ -29,7 +29,7 @@ from ..look.clearance import STOPPED, note_refusal
 from ..records.host_changes import HostChanges
 from ..records.machines import noted_machines
 from ..records.statistics import review_statistics
-from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, marker_of, read_records, remove_files
+from ..records.store import ReviewedUse, ReviewStore, VerdictNotes, add_record, read_records, remove_files
 from ..report.formats import format_counts, format_entries
 from ..report.outcome import plan_failure_message
 from ..report.refusal import hosts_have_failed, with_advice, write_command
@@ -46,7 +46,7 @@ PINNED_CHECK = HostNotes("pinned-check")
 def end_use(store: ReviewStore, use: ReviewedUse, waits: bool, unreached: Sequence[str] = ()) -> None:
     """Judge the waiting hosts of a check. ``waits``: other uses follow. ``unreached``: see ``review_uses``."""
     hosts, use.waiting = use.waiting, []
-    marker_of(use.name).unlink(missing_ok=True)
+    store.looks_of(use.name).needs_verdict = False
     if use.is_part and context.CLIARGS.get("check"):
         store.is_summary_due, use.passed = True, hosts
         if not waits:

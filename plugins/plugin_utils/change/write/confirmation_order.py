@@ -26,12 +26,15 @@ class ConfirmationOrder:
         receivers = _receivers([(old, new) for _address, old, new in moves])
         self._waits_for = {old: sum(old not in receivers.get(new, ()) for new in new_hosts)
                            for old, new_hosts in receivers.items()}
+        self._hosts = hosts
         #: The addresses that can end on no host if only some hosts are confirmed.
         self.swapped = sorted({address for address, old, new in moves if old in receivers.get(new, ())})
 
-    def position(self, host: str) -> int:
-        """Return how many rounds of confirmations come before that of a host."""
-        return sorted({0, *self._waits_for.values()}).index(self._waits_for.get(host, 0))
+    @property
+    def rounds(self) -> list[list[str]]:
+        """The hosts that are confirmed at the same time, in their order."""
+        return [[host for host in self._hosts if self._waits_for.get(host, 0) == count]
+                for count in sorted({0, *self._waits_for.values()})]
 
 
 def _receivers(moves: Collection[tuple[str, str]]) -> dict[str, set[str]]:

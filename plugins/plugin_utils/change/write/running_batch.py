@@ -18,7 +18,7 @@ from ...common.runtime.running_playbook import running_play_id
 from ...common.terminal import show_warning
 from ..journal.entries import current_entries, enter
 from ..journal.permission import JournalBatch
-from ..journal.records import BatchBegun, JournalRecord
+from ..journal.records import BatchBegun, BatchStep, JournalRecord, RoundBegun
 from ..journal.result import is_milestone
 from ..pin.window import Window
 from ..pin.window_settings import GUARD_TIMEOUT, SERIAL, WindowSettings
@@ -48,15 +48,17 @@ class RunningBatch(NamedTuple):
         """Return the hosts and forks of a batch in the journal."""
         return cls(batch.begun.hosts, batch.begun.forks)
 
-    def begin(self, run_id: str, is_canary: bool, name: str = "") -> None:
-        """Make this the running batch. ``name``: tells it from the batch before it."""
+    def begin(self, run_id: str, is_canary: bool, name: str, helpers: Sequence[str]) -> None:
+        """Make this the running batch, and begin its first round. For the arguments, see ``BatchBegun``."""
         notes, earlier = ReviewStore.read().verdict_notes, running_batch().begun
         groups = groups_of(self.hosts, notes.moves.values())
         partners = {host: group for group in groups for host in group if len(group) > 1}
         canaries = earlier.canaries + 1 if is_canary and needs_canary() else int(is_canary)
         put_senders_aside()
+        order = ConfirmationOrder(self.hosts, notes)
         enter_of_batch(BatchBegun(self.hosts, run_id, partners, self.forks, name, canaries, running_play_id(),
-                                  ConfirmationOrder(self.hosts, notes).swapped))
+                                  order.swapped, order.rounds, helpers))
+        enter(RoundBegun(BatchStep.PREPARE, self.hosts))
 
     @property
     def waves(self) -> int:

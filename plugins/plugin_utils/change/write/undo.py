@@ -14,7 +14,7 @@ from ...common.report.results import error_of
 from ...common.runtime.task_result import masked
 from ...common.runtime.time_limit import TIMED_OUT
 from ..journal.entries import enter
-from ..journal.records import UndoCause, UndoEnded, UndoSent
+from ..journal.records import StepFailed, UndoCause, UndoEnded, UndoSent
 from ..look.host_steps import GUARD
 from ..look.modules import NodeModules
 from .node_write import NodeWrite
@@ -25,27 +25,28 @@ from .trials.steps import note_effect
 _CAUSES = {"unreachable_node": UndoCause.UNREACHABLE, "is_held_back": UndoCause.HELD_BACK, "refused": UndoCause.REFUSED}
 
 
-def undo_write(modules: NodeModules, failure: Mapping[str, Any]) -> dict[str, Any]:
-    """Roll back a host on which a task has failed. ``failure``: the name, the action and the result of that task."""
-    batch, result = running_batch(), failure["result"]
+def failure_of_task(failure: Mapping[str, Any]) -> StepFailed:
+    """Return the record for a task that has failed. ``failure``: its name, its action and its result."""
+    cause = next((cause for key, cause in _CAUSES.items() if failure["result"].get(key)), UndoCause.FAILED)
+    return StepFailed(_error_of_task(failure), cause)
+
+
+def undo_write(modules: NodeModules, failure: StepFailed) -> dict[str, Any]:
+    """Roll back a host that leaves its batch."""
+    batch = running_batch()
     member = batch.members[modules.host]
-    delay = _delay_of_batch(modules.host) if member.may_be_armed else ""
-    cause = next((cause for key, cause in _CAUSES.items() if result.get(key)), UndoCause.FAILED)
-    error = _error_of_task(failure).removesuffix(".") + delay
-    enter(UndoSent(error, cause), modules.host)
+    error = failure.error.removesuffix(".") + (_delay_of_batch(modules.host) if member.may_be_armed else "")
+    enter(UndoSent(error, failure.cause), modules.host)
     shown = _roll_back(modules, {"run_id": batch.begun.run_id} if member.may_be_armed else {}, error)
-    tries_again = member.may_be_armed and member.turn.has_trials
-    if tries_again:
+    if member.may_be_armed and member.turn.has_trials:
         note_effect()
-    return {**shown, "tries_again": tries_again}
+    return shown
 
 
 def take_back(modules: NodeModules) -> dict[str, Any]:
     """Roll back a confirmed host if the other node of its floating IP is not confirmed."""
     batch = running_batch()
     partners = batch.stranded_partners(modules.host)
-    if not partners:
-        return {}
     error = f"it shares a floating IP with {compact_hosts(partners)}, which is not confirmed"
     enter(UndoSent(error, UndoCause.PARTNER), modules.host)
     return _roll_back(modules, {"run_id": batch.begun.run_id, "undo_confirmed": True,

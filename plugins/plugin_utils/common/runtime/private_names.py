@@ -56,6 +56,11 @@ def play_id(play: Any) -> str:
     return str(play._uuid)
 
 
+def task_id(task: Any) -> str:
+    """Return a text that is equal for all hosts of a task. Each include of its file gives another one."""
+    return str(task._uuid)
+
+
 def inherited_tags(task: Any) -> list[Any]:
     """Return the tags that a task has from its play, role and blocks."""
     # In the process of a running task, the attribute ``tags`` of a block has only the block's own tags.

@@ -54,6 +54,8 @@ class SenderTrials(NamedTuple):
     floating_ips: Sequence[str] | None = None
     #: For a writer: see ``OwnTrials``.
     independent: Sequence[int] = ()
+    #: For a writer: whether ``order`` already has the targets of ``request``.
+    has_targets: bool = False
 
     @property
     def name(self) -> str:
@@ -62,19 +64,18 @@ class SenderTrials(NamedTuple):
 
     def save(self) -> None:
         """Store it for the running batch."""
-        path = path_of(self.host)
+        path = _path_of(self.host)
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         write_private(str(path), pickle.dumps(self))
 
 
-def path_of(host: str) -> Path:
-    """Return the file of a sender in the running batch."""
+def _path_of(host: str) -> Path:
     return _folder() / _OPEN / f"of-{quote(host, safe='')}.trials"
 
 
 def read_sender(host: str) -> SenderTrials:
     """Return a sender of the running batch. Raises ``OSError``."""
-    return _read(path_of(host))
+    return _read(_path_of(host))
 
 
 def senders_of_batch() -> list[SenderTrials]:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -14,6 +14,7 @@ from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from .....module_utils.agent.commit_confirm.own_trials import OwnTrials
 from .....module_utils.agent.last_applied import MODULE_ORDER
 from .....module_utils.cluster.lenient import value_at
+from .....module_utils.expectations.expectation import OUTSIDE
 from .....module_utils.expectations.layout import valid_networks
 from .....module_utils.expectations.results import as_json, from_json
 from .....module_utils.expectations.trials.decision import failing_services, without_ended_pods
@@ -27,7 +28,6 @@ from .....module_utils.expectations.trials.sending import first_trials, later_tr
 from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
 from .....module_utils.sender.pods import Source
 from ....common.cluster.saved_pods import noted_cluster_pods
-from ....common.files import write_private
 from ....common.node.exported_pods import pool_networks_in
 from ....common.node.membership import WITHOUT_NODE
 from ....common.report.results import UNREACHABLE, error_of
@@ -36,12 +36,14 @@ from ....common.runtime.python import run_on_node
 from ....common.variables.settings import KUBE_PROXY
 from ...journal.entries import current_entries, enter
 from ...journal.permission import JournalBatch
-from ...journal.records import RollbackTried
+from ...journal.records import RollbackTried, SendersChosen
+from ...look.host_settings import HostSettings
 from ...look.host_steps import plain, with_cached_cluster
 from ...look.modules import NodeModules
 from ...records.host_changes import HostChanges
 from ...records.store import ReviewStore
-from .batch import SenderKind, SenderTrials, all_senders, path_of, read_sender, senders_of_batch, senders_of_last_batch
+from ..decision import judged_changes
+from .batch import SenderKind, SenderTrials, all_senders, read_sender, senders_of_batch, senders_of_last_batch
 from .built_in import selected_entries
 from .independent import with_independent_trials
 from .results import effect_of_rollback, unreached_targets, why_not_confirmed, why_not_writable, with_earlier_results
@@ -49,13 +51,13 @@ from .traced import entries_with_new_source, unchanged_entries
 from .witnesses import order_of_controller, orders_of_witnesses
 
 
-def try_before(modules: NodeModules, record: HostChanges, seconds: float) -> str:
-    """Find and run the trials of a host whose rules will change. Return the error of its node, if there is one.
+def prepare_trials(modules: NodeModules, record: HostChanges, seconds: float) -> str:
+    """Make a host whose rules will change a sender. Return the error of its node, if there is one.
 
     ``seconds``: the time limit of each phase.
     """
     window = modules.settings.window
-    sent = {name: with_cached_cluster(options) for name, options in record.sent.items()}
+    sent = _sent_again(record)
     notes, paths, outlook = ReviewStore.read().verdict_notes, record.joint.paths, record.joint.outlook
     detect_local = sent.get(KUBE_PROXY, {}).get("detect_local")
     held = outlook.after.get(FLOATING_IPS, {}) if outlook else {}
@@ -73,16 +75,31 @@ def try_before(modules: NodeModules, record: HostChanges, seconds: float) -> str
                           request=plain(modules.expectation_request(sent) or {}),
                           is_only_probe=window.relies_on_trials,
                           floating_ips=[*outlook.before.get(FLOATING_IPS, ()), *held] if outlook else None)
-    sender = run_phase(modules, sender, TrialPhase.BEFORE, _planned_write(modules, record, sent))
+    # The other senders get their targets from this one. Without any, the node finds them when it tries them.
+    if sender.request and (modules.settings.expectations.hosts or any(entry.source == OUTSIDE for entry in own)):
+        sender = _with_targets(modules, sender)
     sender.save()
     return sender.error
 
 
-def _planned_write(modules: NodeModules, record: HostChanges, sent: Mapping[str, Any]) -> dict[str, Any] | None:
+def _with_targets(modules: NodeModules, sender: SenderTrials) -> SenderTrials:
+    try:
+        result = _on_node(modules, order=as_json(sender.order), expectations=sender.request)
+    except AnsibleError as error:
+        return sender._replace(error=plain(error.message))
+    return sender._replace(order=TrialSet(*from_json(plain(result["order"]))), has_targets=True)
+
+
+def _sent_again(record: HostChanges) -> dict[str, dict[str, Any]]:
+    return {name: with_cached_cluster(options) for name, options in record.sent.items()}
+
+
+def _planned_write(modules: NodeModules, record: HostChanges) -> dict[str, Any] | None:
     """Return the argument with which a node finds the pods whose connections change; None if it need not.
 
     New objects of Services concern all pods alike, and to plan their rules once more would slow the daily run.
     """
+    sent = _sent_again(record)
     changing = [module.name for module in record.modules if module.plan_sha256 and module.name in sent
                 and (module.name != KUBE_PROXY or module.option_changes or module.has_same_objects)]
     if not changing:
@@ -106,24 +123,23 @@ def _pools(record: HostChanges) -> list[str]:
     return sorted({*written, *pool_networks_in(record.sent.get("calico_masq", {}).get("pools"))})
 
 
-def choose_senders(modules: NodeModules, remaining: Collection[str]) -> list[str]:
-    """Give the controller and a few other hosts their orders. Return the hosts, with "" for the controller.
+def choose_senders(settings: HostSettings, remaining: Collection[str]) -> None:
+    """Give the controller and a few other hosts their orders.
 
-    The hosts of the batch learn which trials they may judge alone. ``remaining``: the hosts that are still in the play.
+    ``settings``: those of a host of the batch. ``remaining``: the hosts that are still in the play.
     """
     writers = senders_of_batch()
-    if not writers:
-        return []
     orders, request = [writer.order for writer in writers], writers[0].request
     hosts = {*(writer.host for writer in writers), *WITHOUT_NODE.all()}
-    others = [other for other in modules.settings.expectations.hosts
+    others = [other for other in settings.expectations.hosts
               if other.host in remaining and other.host not in hosts]
     senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)
                for host, order in orders_of_witnesses(orders, others).items()]
-    controller = controller_for(orders, modules.settings.server is None)
-    for sender in (*with_independent_trials(writers), *senders, controller):
+    controller = controller_for(orders, settings.server is None)
+    for sender in (*senders, controller):
         sender.save()
-    return [sender.host for sender in (controller, *senders) if sender.order.entries and not sender.error]
+    enter(SendersChosen([sender.host for sender in (*senders, controller)
+                         if sender.order.entries and not sender.error]))
 
 
 def trials_for_guard(host: str, run_id: str) -> dict[str, Any] | None:
@@ -146,7 +162,7 @@ def _guard_of(sender: SenderTrials, phase: str, state_dir: str) -> dict[str, Any
     turn = batch.members[sender.host].turn
     if not turn.is_guarded:
         return {}
-    return {"run_id": batch.begun.run_id, "state_dir": state_dir, "has_probes": bool(turn.probes),
+    return {"run_id": batch.begun.run_id, "state_dir": state_dir, "has_probes": turn.has_probes,
             "is_only_writer": sum(member.is_write_sent for member in batch.members.values()) == 1}
 
 
@@ -163,9 +179,11 @@ def try_connections(modules: NodeModules, host: str, phase: str) -> str:
         return ""
     if phase == TrialPhase.AFTER and sender.kind != SenderKind.WRITER and (sender.error or _is_lost()):
         return ""
+    is_first_of_writer = (sender.kind, phase) == (SenderKind.WRITER, TrialPhase.BEFORE)
+    write = _planned_write(modules, judged_changes(modules)) if is_first_of_writer else None
     if phase == TrialPhase.AFTER and sender.order.arriving:
         sender = with_earlier_results(sender, all_senders())
-    sender = run_phase(modules, sender, phase)
+    sender = run_phase(modules, sender, phase, write)
     sender.save()
     if phase == TrialPhase.AGAIN:
         note_effect()
@@ -181,10 +199,8 @@ def note_effect() -> None:
 
 def _is_lost() -> bool:
     """Return whether the batch is certain to be undone. Further trials would only prolong the outage."""
-    senders = senders_of_batch()
-    is_certain = any(trial.is_broken and not trial.target.service
-                     for sender in senders for trial in sender.order.trials)
-    return is_certain or not all(member.is_checked for member in JournalBatch(current_entries()).members.values())
+    return any(trial.is_broken and not trial.target.service
+               for sender in senders_of_batch() for trial in sender.order.trials)
 
 
 def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str,
@@ -196,7 +212,7 @@ def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str,
     elif not _has_something_to_send(sender, is_first):
         order = sender.order
     else:
-        request = sender.request if is_first and sender.kind == SenderKind.WRITER else None
+        request = sender.request if is_first and sender.kind == SenderKind.WRITER and not sender.has_targets else None
         try:
             result = _on_node(modules, order=as_json(sender.order), phase=plain(phase), expectations=request or None,
                               write=write, **_guard_of(sender, phase, modules.settings.state_dir))
@@ -212,7 +228,7 @@ def run_phase(modules: NodeModules | None, sender: SenderTrials, phase: str,
 
 def _has_something_to_send(sender: SenderTrials, is_first: bool) -> bool:
     if is_first:
-        return bool(sender.request or sender.order.entries)
+        return bool(sender.order.entries or (sender.request and not sender.has_targets))
     return any(trial.has_client for trial in sender.order.trials)
 
 
@@ -238,32 +254,21 @@ def _on_node(modules: NodeModules, **arguments: Any) -> dict[str, Any]:
 
 
 def problem_before_write() -> str:
-    """Return why no host of the batch may write; empty if all may."""
-    return _once_for_batch("write", lambda: why_not_writable(senders_of_batch()))
+    """Return why no host of the batch may write; empty if all may. Each learns which trials it may judge alone."""
+    senders = senders_of_batch()
+    for writer in with_independent_trials([sender for sender in senders if sender.kind == SenderKind.WRITER]):
+        writer.save()
+    return why_not_writable(senders)
 
 
 def problem_after_write(modules: NodeModules) -> str:
     """Return why no host of the batch may be confirmed; empty if all may."""
-    def decide() -> str:
-        senders = senders_of_batch()
-        if services := failing_services(sender.order for sender in senders):
-            endpoints = None
-            # If the follower cannot say what the cluster has now, each failure counts.
-            with suppress(AnsibleError):
-                endpoints = plain(_on_node(modules, services=services,
-                                           state_dir=modules.settings.state_dir)["endpoints"])
-            for sender in senders:
-                sender._replace(order=without_ended_pods(sender.order, endpoints)).save()
-        return why_not_confirmed(senders_of_batch())
-
-    return _once_for_batch("confirm", decide)
-
-
-def _once_for_batch(purpose: str, decide: Callable[[], str]) -> str:
-    if not path_of("").exists():
-        return "no other hosts were chosen to try the connections, see the error above"
-    with ReviewStore.locked():
-        path = path_of("").with_name(purpose)
-        if not path.exists():
-            write_private(str(path), decide().encode())
-        return path.read_text(encoding="utf-8")
+    senders = senders_of_batch()
+    if services := failing_services(sender.order for sender in senders):
+        endpoints = None
+        # If the follower cannot say what the cluster has now, each failure counts.
+        with suppress(AnsibleError):
+            endpoints = plain(_on_node(modules, services=services, state_dir=modules.settings.state_dir)["endpoints"])
+        for sender in senders:
+            sender._replace(order=without_ended_pods(sender.order, endpoints)).save()
+    return why_not_confirmed(senders_of_batch())

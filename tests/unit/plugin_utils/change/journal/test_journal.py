@@ -170,7 +170,7 @@ class History:
         elif step == CONFIRM:
             self.enter(records.ConfirmFailed(is_answer_lost=event != FAILS), host)
         elif event == SUCCEEDS:
-            self.enter(records.Prepared(probes=1) if step == PREPARE else records.CheckPassed(), host)
+            self.enter(records.Prepared(has_probes=True) if step == PREPARE else records.CheckPassed("probe"), host)
 
     def undo(self, host, run):
         node, rollback = self.nodes[host], records.UndoEnded()

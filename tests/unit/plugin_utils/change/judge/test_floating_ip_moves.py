@@ -43,5 +43,6 @@ def test_a_host_is_confirmed_after_those_that_get_its_addresses(moves, order, sw
     """Each address is named after its old and its new host."""
     notes = VerdictNotes(moves={move: list(move) for move in moves}, old_hosts={move: [move[0]] for move in moves})
     confirmations = ConfirmationOrder(list("abcd"), notes)
-    assert "".join(str(confirmations.position(name)) for name in "abcd") == order
+    positions = {name: position for position, hosts in enumerate(confirmations.rounds) for name in hosts}
+    assert "".join(str(positions[name]) for name in "abcd") == order
     assert confirmations.swapped == swapped
