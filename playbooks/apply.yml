@@ -16,7 +16,7 @@
     fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
   tasks:
     - name: Check the version of ansible-core
-      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+      ansible.builtin.import_tasks: tasks/check_ansible.yml
 
     - name: Gather facts if a variable uses them
       ansible.builtin.import_tasks: tasks/gather_facts.yml

@@ -21,7 +21,7 @@
       detect_local: "{{ demo_detect_local }}"
   tasks:
     - name: Check the version of ansible-core
-      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+      ansible.builtin.import_tasks: tasks/check_ansible.yml
 
     - name: Demo
       block:

@@ -18,7 +18,7 @@
     ansible_become: false
   tasks:
     - name: Check the version of ansible-core
-      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+      ansible.builtin.import_tasks: tasks/check_ansible.yml
 
     - name: Write the export
       nodenet_export:

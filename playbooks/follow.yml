@@ -30,10 +30,10 @@
       {{ own | last }}
   tasks:
     - name: Check the version of ansible-core
-      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+      ansible.builtin.import_tasks: tasks/check_ansible.yml
 
     - name: Enter the command in the log
-      ansible.builtin.import_tasks: ../roles/node/tasks/enter_command.yml
+      ansible.builtin.import_tasks: tasks/enter_command.yml
 
     - name: Gather facts if a variable uses them
       ansible.builtin.import_tasks: tasks/gather_facts.yml

@@ -15,10 +15,10 @@
     fleet_hosts: "{{ query('nodenet_variable', 'nodenet_hosts')[0] }}"
   tasks:
     - name: Check the version of ansible-core
-      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+      ansible.builtin.import_tasks: tasks/check_ansible.yml
 
     - name: Enter the command in the log
-      ansible.builtin.import_tasks: ../roles/node/tasks/enter_command.yml
+      ansible.builtin.import_tasks: tasks/enter_command.yml
 
 - name: Clean up after IPVS mode
   hosts: "{{ fleet_hosts }}"

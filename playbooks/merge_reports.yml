@@ -19,7 +19,7 @@
     nodenet_results_only: true
   tasks:
     - name: Check the version of ansible-core
-      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+      ansible.builtin.import_tasks: tasks/check_ansible.yml
 
     - name: Remove the report of the last run
       metal.nodenet.plan_report:

@@ -18,7 +18,7 @@
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
   tasks:
     - name: Check the version of ansible-core
-      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+      ansible.builtin.import_tasks: tasks/check_ansible.yml
 
     - name: Add the files
       nodenet_init:

@@ -2,7 +2,7 @@
 # Removes the report of the last run in fleet_dest, reads the cluster's objects once for all nodes, and saves them as a
 # snapshot on the controller. fleet_playbook selects the report.
 - name: Check the version of ansible-core
-  ansible.builtin.import_tasks: ../../roles/node/tasks/check_ansible.yml
+  ansible.builtin.import_tasks: check_ansible.yml
 
 - name: Gather facts if a variable uses them
   ansible.builtin.import_tasks: gather_facts.yml

@@ -1,9 +1,9 @@
 ---
 - name: Check the version of ansible-core
-  ansible.builtin.import_tasks: ../../node/tasks/check_ansible.yml
+  ansible.builtin.import_tasks: ../../../playbooks/tasks/check_ansible.yml
 
 - name: Enter the command in the log
-  ansible.builtin.import_tasks: ../../node/tasks/enter_command.yml
+  ansible.builtin.import_tasks: ../../../playbooks/tasks/enter_command.yml
 
 - name: Install or remove the program that follows the cluster
   tags: [nodenet, follow]

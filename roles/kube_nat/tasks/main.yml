@@ -1,6 +1,6 @@
 ---
 - name: Check the version of ansible-core
-  ansible.builtin.import_tasks: ../../node/tasks/check_ansible.yml
+  ansible.builtin.import_tasks: ../../../playbooks/tasks/check_ansible.yml
 
 - name: Manage service rules
   ansible.builtin.import_role:

@@ -9,7 +9,7 @@
   # This replaces the value of judge.yml.
   throttle: "{{ fleet_batch.forks }}"
   vars:
-    fleet_no_tasks: no_tasks.yml
+    fleet_no_tasks: ../../../playbooks/tasks/no_tasks.yml
   block:
     - name: Take the steps of a write
       block:

@@ -2,10 +2,10 @@
 # All roles and playbooks that write run these tasks: see ARCHITECTURE.md.
 # Where run_once is the opposite of a condition, Ansible skips the task once, and not for each host.
 - name: Check the version of ansible-core
-  ansible.builtin.import_tasks: check_ansible.yml
+  ansible.builtin.import_tasks: ../../../playbooks/tasks/check_ansible.yml
 
 - name: Enter the command in the log
-  ansible.builtin.import_tasks: enter_command.yml
+  ansible.builtin.import_tasks: ../../../playbooks/tasks/enter_command.yml
 
 - name: Look at the node
   metal.nodenet._change_step:
