@@ -5,7 +5,7 @@
 
 The node has 110 pods, which one egress entry selects, many processes, and kube-proxy's rules for 100 Services. A pod is
 a network namespace with a file in the cache of the CNI. Its time begins when that file is written, which completes a
-sandbox. It ends when the kernel reports the transaction with the pod's address, for a floating IP the last such one.
+sandbox. It ends when the kernel has the pod's address, for a floating IP in both tables. The script looks every 2 ms.
 The CPU time includes the tools. The last figures are for the same node with an ingress entry that allows 50,000
 networks, and for pods that start while a run writes 10,000 Services. The exit status is 1 if a figure exceeds its
 limit.
@@ -17,19 +17,38 @@ import json
 import os
 import re
 import socket
+import subprocess
 import sys
 import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from itertools import pairwise
 from pathlib import Path
 from statistics import median
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import lock_time
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_DNAT
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
+    NETLINK_NETFILTER,
+    Netlink,
+    attribute,
+    generation_on,
+    name_attribute,
+    table_request,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import fields_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.own_table import (
+    INGRESS_MODULE,
+    PREFIXES,
+    TABLE,
+)
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, ingress_filter
 from bench.clusters import cluster
 from bench.follow import cpu_seconds
@@ -42,12 +61,25 @@ from support.harness.waiting import wait_until
 _PODS, _NEW_PODS, _REST_SECONDS = 110, 30, 120
 _NETWORKS, _MANY_SERVICES = 50_000, 10_000
 _POD_NETWORK, _BILLING, _FLOATING_IP = "10.244.0.0/16", "192.0.2.31", "192.0.2.25"
-#: The name of each figure, the name of its pods, and which of their transactions counts.
-_KINDS = (("egress entry", "billing/job", 0), ("floating IP", "mail/smtp-0", -1))
+#: The name of each figure, the name of its pods, and the number of transactions for one of them.
+_KINDS = (("egress entry", "billing/job", 1), ("floating IP", "mail/smtp-0", 2))
 #: Seconds in which the service ends an update, so that the next measurement does not wait for it.
 _PAUSE_SECONDS = 0.5
-#: Constants of linux/netlink.h, linux/netfilter/nfnetlink.h and asm/socket.h.
-_NETLINK_NETFILTER, _NFTABLES_GROUP, _SO_RCVBUFFORCE = 12, 1 << 6, 33
+_POLL_SECONDS = 0.002
+
+
+def _rules_of_pods(link: Netlink) -> bytes:
+    """Return the rules and elements that can have the address of a pod, as the kernel sends them."""
+    own, nat = table_request("ip", TABLE), table_request("ip", "nat")
+    sets = [fields_of(message)[nf.SET_NAME] for message in link.stream(nf.GET_SET, own)]
+    requests = [(nf.GET_RULE, own), (nf.GET_RULE, nat + name_attribute(nf.RULE_CHAIN, FIP_DNAT)),
+                *((nf.GET_ELEMENTS, own + attribute(nf.SET_NAME, name)) for name in sets
+                  if not name.startswith(PREFIXES[INGRESS_MODULE].encode()))]
+    messages: list[bytes] = []
+    for request in requests:
+        with suppress(FileNotFoundError):
+            messages += link.stream(*request)
+    return b"".join(messages)
 
 
 class _PodNode:
@@ -69,9 +101,13 @@ class _PodNode:
         self._agent, self._file = Agent(self._host, folder), folder / "cluster.json"
         self._write(services)
         [self.pid] = self._host.pod_followers()
-        #: The time and the content of each message about changed rules.
-        self._messages: list[tuple[float, bytes]] = []
-        threading.Thread(target=self._listen, args=(self._subscribe(),), daemon=True).start()
+        # Without systemd, this stands for the unit's CPUWeight.
+        with suppress(FileNotFoundError):
+            Path(f"/proc/{self.pid}/autogroup").write_text("-10")
+        #: The time of each transaction, and the rules for pods after it.
+        self._states: list[tuple[float, bytes]] = []
+        self._namespace = os.open(f"/run/netns/{self._host.name}", os.O_RDONLY)
+        cleanup.callback(os.close, self._namespace)
 
     def _write(self, services: int) -> None:
         assert not self._agent.install().get("failed")
@@ -91,6 +127,24 @@ class _PodNode:
     def write_services(self) -> None:
         self._run(cluster=str(self._file), remote_src=True, layout="1.34")
 
+    def begin_run(self, threads: ThreadPoolExecutor) -> Future[None]:
+        """Return when a run has the node's lock. Its fork would keep the pipes of a pod that starts with it open."""
+        before, run = lock_time(self._agent.state), threads.submit(self.write_services)
+        wait_until(lambda: lock_time(self._agent.state) != before, "the run has the lock", 60)
+        return run
+
+    def bare_write(self) -> float:
+        """Return the seconds that iptables-restore needs for one rule in the table nat, in a chain that is not used."""
+        def write(command: str) -> None:
+            subprocess.run(["iptables-restore", "--noflush"], check=True, text=True,
+                           input=f"*nat\n:BARE - [0:0]\n{command}\nCOMMIT\n")
+
+        started = time.monotonic()
+        run_in(self._namespace, lambda: write("-A BARE -j DNAT --to-destination 192.0.2.99"))
+        seconds = time.monotonic() - started
+        run_in(self._namespace, lambda: write("-X BARE"))
+        return seconds
+
     def allow(self, count: int) -> None:
         """Close a port to all but so many networks, of which no two are adjacent. 0 removes the entry."""
         allow = [f"198.{18 + (number >> 15)}.{number >> 7 & 255}.{(number & 127) * 2}" for number in range(count)]
@@ -104,30 +158,26 @@ class _PodNode:
             used = now
             time.sleep(2)
 
-    def _subscribe(self) -> socket.socket:
-        with open(f"/run/netns/{self._host.name}", "rb") as namespace:
-            kernel = run_in(namespace.fileno(),
-                            lambda: socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER))
-        kernel.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, 1 << 24)
-        kernel.bind((0, _NFTABLES_GROUP))
-        return kernel
-
-    def _listen(self, kernel: socket.socket) -> None:
-        while message := kernel.recv(1 << 16):
-            self._messages.append((time.monotonic(), message))
+    def _watch(self, is_done: threading.Event) -> None:
+        """Note the rules after each transaction. With a subscriber, the kernel would describe each rule of a run."""
+        generation = 0
+        with Netlink(NETLINK_NETFILTER) as link:
+            while not is_done.wait(_POLL_SECONDS):
+                if generation != (generation := generation_on(link)):
+                    rules = _rules_of_pods(link)
+                    self._states.append((time.monotonic(), rules))
 
     def times_of(self, address: str, since: float) -> list[float]:
-        """Return the seconds until each message with an address, as soon as there is one."""
-        packed = socket.inet_aton(address)
-        return wait_until(lambda: [when - since for when, message in self._messages
-                                   if when > since and packed in message], f"{address} has a rule", 30)
+        """Return the seconds until each transaction that has added an address."""
+        counts = [(since, 0), *((when, rules.count(socket.inet_aton(address))) for when, rules in self._states)]
+        return [when - since for (_earlier, before), (when, after) in pairwise(counts) if after > before]
 
     @contextmanager
-    def new_pods(self, names: list[str]) -> Iterator[list[list[float]]]:
+    def new_pods(self, names: list[str], transactions: int = 1) -> Iterator[list[list[float]]]:
         """Start pods together, and yield the times of each. They end with the block."""
         addresses = [next(self._addresses) for _name in names]
-        self._messages.clear()
-        with ExitStack() as pods, ThreadPoolExecutor(len(names)) as threads:
+        self._states, is_done = [], threading.Event()
+        with ExitStack() as pods, ThreadPoolExecutor(len(names) + 1) as threads:
             def start(name: str, address: str) -> float:
                 pod = self._kubelet.start(name, address, shown=False)
                 pods.callback(self._kubelet.end, name)
@@ -135,7 +185,14 @@ class _PodNode:
                 pods.enter_context(shown_name(pod, name, [address]))
                 return started
 
-            starts = list(threads.map(start, names, addresses))
+            watch = threads.submit(run_in, self._namespace, lambda: self._watch(is_done))
+            try:
+                starts = list(threads.map(start, names, addresses))
+                wait_until(lambda: all(len(self.times_of(address, 0)) >= transactions for address in addresses),
+                           "the pods have their rules", 30)
+            finally:
+                is_done.set()
+            watch.result()
             time.sleep(_PAUSE_SECONDS)
             yield list(map(self.times_of, addresses, starts))
         time.sleep(_PAUSE_SECONDS)
@@ -149,11 +206,11 @@ def _row(what: str, figure: float, unit: str, limit: float | None = None) -> boo
     return is_exceeded
 
 
-def _one_by_one(site: _PodNode, what: str, name: str, position: int) -> bool:
+def _one_by_one(site: _PodNode, what: str, name: str, transactions: int) -> bool:
     cpu, times = cpu_seconds(site.pid), []
     for _number in range(_NEW_PODS):
-        with site.new_pods([name]) as [seconds]:
-            times.append(seconds[position] * 1000)
+        with site.new_pods([name], transactions) as [seconds]:
+            times.append(seconds[-1] * 1000)
     is_exceeded = _row(f"{what}: median of {_NEW_PODS} new pods", median(times), "ms", 100)
     _row(f"{what}: the slowest of them", max(times), "ms")
     _row(f"{what}: CPU for the start and the end of one", (cpu_seconds(site.pid) - cpu) * 1000 / _NEW_PODS, "ms")
@@ -166,18 +223,20 @@ def _together(site: _PodNode) -> bool:
                     max(seconds[0] for seconds in times) * 1000, "ms", 1000)
 
 
-def _beside_run(site: _PodNode, what: str, name: str, position: int) -> bool:
+def _beside_run(site: _PodNode, what: str, name: str, transactions: int) -> bool:
     """Start one pod after the other, for as long as a run replaces the Services."""
     site.export(_MANY_SERVICES)
     times = []
     with ThreadPoolExecutor(1) as threads:
-        run = threads.submit(site.write_services)
+        run = site.begin_run(threads)
         while not run.done():
-            with site.new_pods([name]) as [seconds]:
-                times.append(seconds[position] * 1000)
+            with site.new_pods([name], transactions) as [seconds]:
+                times.append(seconds[-1] * 1000)
         run.result()
     is_exceeded = _row(f"{what} beside a run: median of {len(times)} new pods", median(times), "ms", 100)
     _row(f"{what} beside a run: the slowest of them", max(times), "ms")
+    bare_seconds = median(site.bare_write() for _number in range(5))
+    _row("after that run: a bare iptables-restore, median of 5", bare_seconds * 1000, "ms")
     return is_exceeded
 
 

@@ -25,6 +25,7 @@ from ...state_dir import FOLLOW, StateDir
 from .. import pod_unit
 from ..commit_confirm.guard import is_unfinished
 from ..pod_entries import has_lasting_work, needs_follower
+from .closing import close_sockets_in_background
 from .holder import AddressHolder
 from .kept_module import KeptModule
 from .loop import EventSource, Log, Loop
@@ -123,6 +124,7 @@ def _run(loop: Loop, sources: Sequence[EventSource], is_needed: Callable[[], boo
         signal.signal(number, stop)
     sys.setswitchinterval(_SWITCH_INTERVAL)
     os.environ.setdefault("GLIBC_TUNABLES", _TOOL_TUNABLES)
+    close_sockets_in_background()
     for source in sources:
         source.start()
     notify("READY=1")
@@ -141,9 +143,10 @@ def _run(loop: Loop, sources: Sequence[EventSource], is_needed: Callable[[], boo
 
 
 def _wait(loop: Loop, sources: Sequence[EventSource]) -> None:
-    end = time.monotonic() + _LONGEST_WAIT
+    # The watches of the table wake up at that moment anyway.
+    end = (time.monotonic() // _LONGEST_WAIT + 1) * _LONGEST_WAIT
     with loop.changed:
-        while not loop.stopped.is_set():
+        while not loop.stopped.is_set() and time.monotonic() < end:
             seconds = min(end - time.monotonic(), *(source.seconds_until_due() for source in sources))
             if seconds <= 0:
                 return

@@ -30,6 +30,8 @@ class KeptModule:
         self._lock_time = -1
         #: The record of pods after the last update with this configuration. While it stays, no run has written.
         self._left: Mapping[str, Any] | None = None
+        #: The pods that the last update was given.
+        self._pods: Sequence[LocalPod] | None = None
 
     def may_have_other_configuration(self) -> bool:
         """Return whether a run has had the node's lock since the configuration was read."""
@@ -73,7 +75,10 @@ class KeptModule:
         renew_limit()
         objects = self._objects_of(configuration)
         is_as_left = not is_damaged and self._left == read_pod_record(self.name)
-        self._left = None
+        if pods is None and is_as_left:
+            # This update only confirms the last one. To read all pods again would delay the next new one.
+            pods = self._pods
+        self._left, self._pods = None, pods
         if self.name in self._loop.updaters:
             self._loop.updaters[self.name].forget_input()
         error = self._loop.update(configuration, objects, not is_as_left, pods)[1]

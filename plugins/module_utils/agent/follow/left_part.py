@@ -12,20 +12,16 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Sequence
+from functools import cached_property
 
 from ...netfilter.kernel.iptables import Iptables
-from ...netfilter.kernel.netlink import nft_generation
+from ...netfilter.kernel.netlink import NETLINK_NETFILTER, Netlink, generation_on
 from ...netfilter.kernel.table_outline import TableOutline, hash_elements, read_outline
 from ...netfilter.model import FAMILIES
 from ...netfilter.nftables.own_table import PREFIXES, TABLE
 
 #: The pause after a read of the elements, as a multiple of its time. The kernel needs long for a very large set.
 _PAUSE_FACTOR = 7
-
-
-def foreign_transactions() -> int:
-    """Return a number that differs after another program has changed nftables. Raises ``OSError``."""
-    return nft_generation() - Iptables.transactions
 
 
 class LeftPart:
@@ -41,6 +37,18 @@ class LeftPart:
         self._outlines_at = self._elements_at = -1
         self._next_elements = -math.inf
 
+    @cached_property
+    def _link(self) -> Netlink:
+        return Netlink(NETLINK_NETFILTER)
+
+    def foreign_transactions(self) -> int:
+        """Return a number that differs after another program has changed nftables."""
+        return generation_on(self._link) - Iptables.transactions
+
+    def is_untouched(self) -> bool:
+        """Return whether the content is the desired one, and no other program has written since it was last read."""
+        return self.is_verified and self._outlines_at == self._elements_at == self.foreign_transactions()
+
     def note_update(self, transactions: int, has_written: bool) -> None:
         """Read the content after an update that has begun at these ``foreign_transactions``.
 
@@ -48,15 +56,15 @@ class LeftPart:
         content, and nothing to change.
         """
         earlier, self.is_verified = (self._outlines, self._elements), False
-        self._outlines_at = self._elements_at = foreign_transactions()
+        self._outlines_at = self._elements_at = self.foreign_transactions()
         self._outlines = self._read_outlines()
         self._elements = self._read_elements()
         is_confirmed = not has_written and earlier == (self._outlines, self._elements)
-        self.is_verified = is_confirmed or transactions == foreign_transactions()
+        self.is_verified = is_confirmed or transactions == self.foreign_transactions()
 
     def is_changed(self) -> bool:
         """Return whether the kernel has another content by now."""
-        transactions = foreign_transactions()
+        transactions = self.foreign_transactions()
         if transactions != self._outlines_at:
             if self._read_outlines() != self._outlines:
                 return True

@@ -17,7 +17,7 @@ from ...state_dir import StateDir
 from ..last_applied import Configuration
 from ..lock import LockedError
 from .garbage import GarbageCollector
-from .left_part import LeftPart, foreign_transactions
+from .left_part import LeftPart
 from .resources import Objects
 from .updater import ModuleUpdater, Updated
 
@@ -74,7 +74,7 @@ class Loop:
         part, transactions = self.left_parts.get(module), -1
         if part:
             with suppress(OSError):
-                transactions = foreign_transactions()
+                transactions = part.foreign_transactions()
         try:
             updated = updater.update(configuration, objects, compare, pods)
         except (NetfilterError, ValueError) as error:

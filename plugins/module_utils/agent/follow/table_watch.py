@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import math
 import time
+from contextlib import suppress
 
 from ...netfilter.errors import NetfilterError
 from ..lock import LockedError
@@ -35,8 +36,14 @@ class TableWatch:
         """Do nothing."""
 
     def seconds_until_due(self) -> float:
-        """Return the time until the next look."""
-        return self._next_look - time.monotonic() if self._module.configuration else math.inf
+        """Return the time until the next look. A look that could find nothing is left out, which saves a step."""
+        if not self._module.configuration:
+            return math.inf
+        now = time.monotonic()
+        with suppress(OSError):
+            if now >= self._next_look and self._module.is_applied() and self._part.is_untouched():
+                return _PERIOD - now % _PERIOD
+        return self._next_look - now
 
     def step(self) -> None:
         """Restore the rules if they are not those that the last update has left."""

@@ -9,9 +9,9 @@ import errno
 import os
 import socket
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import TypeVar
+from typing import ClassVar, TypeVar
 
 from ..errors import NetfilterError
 from ..model import IPV4, IPV6
@@ -56,6 +56,9 @@ _Socket = TypeVar("_Socket", bound="Netlink")
 class Netlink:
     """A netlink socket. Use it as a context manager. All methods raise ``OSError``."""
 
+    #: Closes each socket of netfilter. The kernel lets that wait until another program's transaction has ended.
+    close_socket: ClassVar[Callable[[socket.socket], None]] = socket.socket.close
+
     def __init__(self, protocol: int, groups: int = 0, buffer_bytes: int = _RECEIVE_BYTES * 8) -> None:
         """``groups``: the mask of the multicast groups whose notifications it receives."""
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol)
@@ -68,7 +71,10 @@ class Netlink:
         return self
 
     def __exit__(self, *_exception: object) -> None:
-        self._socket.close()
+        if self._socket.proto == NETLINK_NETFILTER:
+            Netlink.close_socket(self._socket)
+        else:
+            self._socket.close()
 
     def dump(self, kind: int, body: bytes) -> list[bytes]:
         """Return all messages that answer a dump request. Repeat it if the kernel reports an inconsistent result."""

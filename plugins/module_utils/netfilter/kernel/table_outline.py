@@ -51,7 +51,8 @@ def read_outline(family: str, table: str) -> TableOutline | None:
     sets = {text_of(fields[nf.SET_NAME]): fields for fields in table_objects(family, table, nf.GET_SET)}
     chains = [fields for name in dict.fromkeys(text_of(rule[nf.RULE_CHAIN]) for rule in rules)
               for fields in table_objects(family, table, nf.GET_CHAIN, name_attribute(nf.CHAIN_NAME, name), True)]
-    if len(chains) + len(sets) != number_of(tables[0], nf.TABLE_USE):
+    # The kernel does not count the sets that are a part of one rule.
+    if len(chains) + sum(not is_anonymous(fields) for fields in sets.values()) != number_of(tables[0], nf.TABLE_USE):
         # Only the list of all chains of the node shows one without rules.
         chains = table_objects(family, table, nf.GET_CHAIN)
     return TableOutline(number_of(tables[0], nf.TABLE_FLAGS),

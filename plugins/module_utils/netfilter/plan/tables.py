@@ -207,12 +207,12 @@ def _jump_edits(current: Table, placements: Mapping[str, Placement]) -> list[For
 def _unreachable(current: Table, writes: Sequence[ChainWrite]) -> frozenset[str]:
     """Return the empty chains to write that no packet reaches."""
     empty = {write.chain.name for write in writes if write.before is not None and not write.before}
-    queue = list(current.policies) if empty else []
-    reached = set(queue)
-    while queue:
-        targets = set(possible_targets("\n".join(current.chains.get(queue.pop(), ())))) - reached
-        reached |= targets
-        queue += targets
+    reached, level = set(current.policies), set(current.policies)
+    # Calico's chains are near the built-in ones, so this ends before it reads the chains of Services.
+    while level and not empty <= reached:
+        rules = [rule for name in level for rule in current.chains.get(name, ())]
+        level = set(possible_targets("\n".join(rules))) - reached
+        reached |= level
     return frozenset(empty - reached)
 
 

@@ -93,7 +93,8 @@ def test_a_new_pod_needs_no_listing_of_the_allowed_networks(site, agent, tmp_pat
         (shims.folder / "out").unlink()
         site.end("billing/invoice-a")
         wait_until(lambda: table_of(agent) == before, "only the filter is left", 30)
-        assert "chain egress" in str(shims.log("out")) and "198.51.100." not in str(shims.log("out"))
+        wait_until(lambda: "chain ingress" in str(shims.log("out")), "the write is verified", 30)
+        assert "198.51.100." not in str(shims.log("out"))
 
 
 def test_a_record_that_cannot_be_written_hides_no_stale_rule(site, agent):
