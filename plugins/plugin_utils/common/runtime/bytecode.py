@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
+import gc
 import os
 from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import spec_from_file_location
-from types import CodeType
+from types import CodeType, ModuleType
 
 from ..code_cache import cached_code
 
@@ -30,6 +31,17 @@ class BytecodeFinder:
 
 
 class _CachingLoader(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        """What imports create stays. Searching it for garbage would slow them, each later fork, and the exit."""
+        is_outermost = gc.isenabled()
+        gc.disable()
+        try:
+            super().exec_module(module)
+        finally:
+            if is_outermost:
+                gc.freeze()
+                gc.enable()
+
     def get_code(self, fullname: str) -> CodeType:
         source = self.get_data(self.path)
         return cached_code(fullname.removeprefix(_PLUGINS), self.path, source,
