@@ -22,7 +22,8 @@ from ..finding import BROKEN, NOTE, WARNING, Code, Finding, merge_subjects
 from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.announcements import ANNOUNCEMENTS
 from ..node_state.state import NodeState
-from ..own_table.link_answers import LINK_ANSWERS, LinkAnswer, ask_links
+from ..own_table.link_answer import LINK_ANSWERS, LinkAnswer
+from ..own_table.link_answers import ask_links
 from .comparison import Comparison
 from .floating_summary import TOPIC as FLOATING_TOPIC
 from .floating_summary import FloatingSummary

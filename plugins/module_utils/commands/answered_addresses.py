@@ -13,7 +13,8 @@ from ..felix.options import FloatingIPOptions
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, announced_in, part_of
 from ..node_state.state import NodeState
-from ..own_table.link_answers import LinkAnswer, announced_now, ask_links, with_old_nodes
+from ..own_table.link_answer import LinkAnswer
+from ..own_table.link_answers import announced_now, ask_links, with_old_nodes
 from ..reconcile.context import RunContext
 from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.states import ModuleOptions

@@ -22,7 +22,6 @@ from ..agent.last_input import items_in
 from ..cluster.lenient import mappings_among, value_at
 from ..expectations.layout import valid_networks
 from ..expectations.node_check import has_no_rules
-from ..felix.address_names import POOLS
 from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
@@ -31,7 +30,7 @@ from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK, Network
 from ..pods.local import LOCAL_PODS
-from ..reconcile.outlook_fields import DRIFT, OPTION, STATE, CausedPart, FoundCauses, FoundUse, PatchCause
+from ..reconcile.outlook_fields import DRIFT, OPTION, POOLS, STATE, CausedPart, FoundCauses, FoundUse, PatchCause
 from ..reconcile.result import ModuleEdits
 from ..reconcile.use import LostRow, find_use
 from ..reconcile.whole_run import WholeRun

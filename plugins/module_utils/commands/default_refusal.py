@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 from itertools import chain
 
-from ..felix.address_names import BLOCKED_RANGES, FLOATING_IPS, shown_entries
+from ..felix.address_names import shown_entries
 from ..kube_proxy.nftables.current import service_ranges
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..netfilter.errors import NetfilterError
@@ -25,6 +25,7 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.lockout import find_lockouts
 from ..reconcile.node_rules import nftables_tables
+from ..reconcile.outlook_fields import BLOCKED_RANGES, FLOATING_IPS
 from ..reconcile.traffic import known_pods, tracked_hosts
 from ..trace.compare.frontends import cluster_ips, service_addresses
 from ..trace.compare.pools import ALL_POOLS, MASQUERADED_POOLS, set_members

@@ -14,13 +14,14 @@ from ..agent.followed_input import input_for_check, may_be_followed
 from ..agent.pod_entries import POD_MODULES, read_rules_with_pods
 from ..agent.session import run_session
 from ..cluster.input import with_one_file
-from ..felix.address_names import MAPPING_KEYS, shown_entries, shown_keys
+from ..felix.address_names import shown_entries, shown_keys
 from ..felix.names import TABLE as CALICO_TABLE
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..reconcile.assumed_state import PlannedState
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import DataplanePlan, RunPlan
 from ..reconcile.definition import ModuleDefinition
+from ..reconcile.outlook_fields import MAPPING_KEYS
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..reconcile.whole_run import WholeRun

@@ -25,10 +25,10 @@ from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.detection import detect_options
-from ..reconcile.result import RunResult
+from ..reconcile.result import LEFT_OUT, RunResult
 from ..reconcile.run import run, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import ADDED_ADDRESSES, LAST_EGRESS, LAST_RULES, LEFT_OUT
+from ..reconcile.traffic import ADDED_ADDRESSES, LAST_EGRESS, LAST_RULES
 from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
 

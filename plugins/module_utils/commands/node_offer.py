@@ -12,8 +12,9 @@ from ..agent.earlier_runs import read_earlier_runs
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..node_state.check_mode import CheckModeState
-from ..reconcile.context import OFFER, RunContext
+from ..reconcile.context import RunContext
 from ..reconcile.detection import detect_options
+from ..reconcile.result import OFFER
 from ..state_dir import StateDir
 
 

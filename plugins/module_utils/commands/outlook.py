@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 from ..cluster.input import with_one_file
 from ..cluster.lenient import value_at
-from ..felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
 from ..felix.options import FloatingIPOptions
@@ -24,9 +23,9 @@ from ..netfilter.nftables.own_table import EGRESS
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
-from ..own_table.link_answers import LINK_ANSWERS
+from ..own_table.link_answer import LINK_ANSWERS
 from ..reconcile.dataplane import RunPlan
-from ..reconcile.outlook_fields import OutlookFields
+from ..reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, POOLS, OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
 from ..reconcile.traffic import ALL_DESTINATIONS, LAST_EGRESS, LISTED_EGRESS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun

@@ -8,102 +8,40 @@ from __future__ import annotations
 import glob
 import os
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..agent.earlier_runs import read_earlier_runs
 from ..kube_proxy.detect.past_runs import PastRun, past_runs
 from ..netfilter.errors import ToolError
 from ..netfilter.kernel.process import find_tool, run_tool
-from ..option_table import OptionTable, option
 from ..reconcile.iptables.route_localnet import LoopbackRules, claim_if_open
 from ..reconcile.origin import Origin
 from ..reconcile.owner import SERVICE_MODULE
-from ..state_dir import DEFAULT_PATH, StateDir, read_text
+from ..state_dir import StateDir, read_text
 from ..stored.format import StateError
-from ..sysctl_files import DEFAULT_FILE, override_warnings, path_of, saved_value, with_value
+from ..sysctl_files import override_warnings, path_of, saved_value, with_value
 from ..system.advertisements import advertised_links
 from ..system.changes import SystemChanges
-from ..system.end_state import ABSENT, END_STATE, PRESENT, HostItem, ItemKind, presence
-from ..system.localnet import (
-    AFTER_RULES,
-    ALONE,
-    BEFORE_RULES,
-    LocalnetRequest,
-    PlannedRun,
-    asks_for_localhost,
-    reconcile_localnet,
-)
+from ..system.end_state import ABSENT, END_STATE, PRESENT, ItemKind, presence
+from ..system.localnet import LocalnetRequest, PlannedRun, asks_for_localhost, reconcile_localnet
+from ..system.localnet_options import AFTER_RULES, ALONE
 from ..system.system_change import KERNEL_MODULE, SYSCTL
+from .prepare_options import (
+    BR_NETFILTER,
+    BRIDGE_CALLS,
+    LOADED,
+    MISSING,
+    MODULES_TEXT,
+    NOT_LOADED,
+    XT_COMMENT,
+    NeededSysctl,
+    PrepareOptions,
+)
 
-#: The key of a result that asks the action plugin for packages. The module has then changed nothing.
-MISSING = "missing"
-#: The names of kernel modules in that result. xt_comment stands for all that iptables needs.
-XT_COMMENT, BR_NETFILTER = "xt_comment.ko", "br_netfilter.ko"
-
-_LOADED, _NOT_LOADED = "loaded", "not loaded"
-_MODULES_TEXT = "# Written by the role metal.nodenet.prerequisites.\nbr_netfilter\n"
-
-
-@dataclass(frozen=True)
-class PrepareOptions(OptionTable):
-    """The variables of the role prerequisites, and what follows from those of the modules."""
-
-    state: str = option("str", "present", choices=["present", "absent"])
-    stage: str = option("str", ALONE, choices=[ALONE, BEFORE_RULES, AFTER_RULES])
-    install: bool = option("bool", True)
-    packages: Sequence[str] = option("list", [], elements="str")
-    iptables: bool = option("bool", True)
-    nftables: bool = option("bool", False)
-    br_netfilter: bool = option("bool", True)
-    ip_forward: bool = option("bool", True)
-    #: None: ``has_ipv6`` decides, which says whether the cluster has IPv6. That is None if it is unknown.
-    ipv6_forwarding: bool | None = option("bool")
-    has_ipv6: bool | None = option("bool")
-    bridge_nf_call: bool = option("bool", True)
-    route_localnet: str = option("str", "auto", choices=["auto", "always", "never"])
-    #: The action plugin combines these three in the last one. None: the node knows whether it was set or detected.
-    layout: str = option("str", "auto")
-    nodeport_addresses: Sequence[str] = option("list", [], elements="str")
-    localhost_nodeports: bool | None = option("bool")
-    state_dir: str = option("path", DEFAULT_PATH)
-    #: False if the run removes the state directory.
-    has_agent: bool = option("bool", True)
-    sysctl_file: str = option("path", DEFAULT_FILE)
-    modules_file: str = option("path", "/etc/modules-load.d/nodenet.conf")
-
-    @property
-    def forwards_ipv6(self) -> bool:
-        """Whether the run switches IPv6 forwarding on."""
-        return bool(self.has_ipv6 if self.ipv6_forwarding is None else self.ipv6_forwarding)
-
-    def commands(self) -> list[str]:
-        """Return the commands that the node must have."""
-        commands = ["modprobe", "sysctl"]
-        if self.iptables:
-            commands += ["ipset", "iptables-save"]
-        if self.nftables:
-            commands.append("nft")
-        return commands
-
-
-class _Sysctl(NamedTuple):
-    name: str
-    #: The variable that asks for it, and what happens without it.
-    variable: str
-    consequence: str
-    value: str = "1"
-    #: See ``HostItem``.
-    is_required: bool = True
-
-
-_IP_FORWARD = _Sysctl("net.ipv4.ip_forward", "prerequisites_ip_forward",
-                      "the node does not forward IPv4 packets between pods and other networks")
-_IPV6_FORWARDING = _Sysctl("net.ipv6.conf.all.forwarding", "prerequisites_ipv6_forwarding",
-                           "the node does not forward IPv6 packets between pods and other networks")
-_BRIDGE_CALLS = [_Sysctl(f"net.bridge.bridge-nf-call-{tool}", "prerequisites_bridge_nf_call",
-                         f"pods on the same bridge cannot reach each other through an {family} service")
-                 for tool, family in (("iptables", "IPv4"), ("ip6tables", "IPv6"))]
+_IP_FORWARD = NeededSysctl("net.ipv4.ip_forward", "prerequisites_ip_forward",
+                           "the node does not forward IPv4 packets between pods and other networks")
+_IPV6_FORWARDING = NeededSysctl("net.ipv6.conf.all.forwarding", "prerequisites_ipv6_forwarding",
+                                "the node does not forward IPv6 packets between pods and other networks")
 _ACCEPT_REDIRECTS = _IP_FORWARD._replace(name="net.ipv4.conf.all.accept_redirects", value="0")
 #: What the kernel also sets when one of them changes.
 _ALSO_SET = {_IP_FORWARD: ("ipv4/conf/*/forwarding", "ipv4/conf/all/accept_redirects"),
@@ -140,11 +78,11 @@ def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None],
         _warn_about_ipv6(options, warn)
         has_loaded = options.br_netfilter and _load_br_netfilter(options.modules_file, changes)
         _set_sysctls(accept_ra, _enabled_sysctls(options), options.sysctl_file, changes, warn,
-                     _BRIDGE_CALLS if has_loaded else ())
+                     BRIDGE_CALLS if has_loaded else ())
     return changes.result(with_diff)
 
 
-def _accept_ra_sysctls() -> list[_Sysctl]:
+def _accept_ra_sysctls() -> list[NeededSysctl]:
     """Return the sysctls that keep the routes from router advertisements. Refuses a node that would lose them."""
     links = advertised_links()
     reset = [link.name for link in links if link.is_reset]
@@ -153,8 +91,8 @@ def _accept_ra_sysctls() -> list[_Sysctl]:
                          "accept_ra=2, but ifupdown sets it to 1 when it starts the interface. Put the line "
                          "accept_ra 2 into its inet6 stanza in /etc/network/interfaces or interfaces.d, or set "
                          "prerequisites_ipv6_forwarding to false. Nothing was changed on this node")
-    return [_Sysctl(f"net.ipv6.conf.{link.name.replace('.', '/')}.accept_ra", _IPV6_FORWARDING.variable,
-                    "IPv6 forwarding deletes the routes from router advertisements", "2", is_required=False)
+    return [NeededSysctl(f"net.ipv6.conf.{link.name.replace('.', '/')}.accept_ra", _IPV6_FORWARDING.variable,
+                         "IPv6 forwarding deletes the routes from router advertisements", "2", is_required=False)
             for link in links]
 
 
@@ -179,17 +117,7 @@ def tool_state(name: str) -> str:
 
 def br_netfilter_state() -> str:
     """Return the value of ``ItemKind.KERNEL_MODULE``."""
-    return _LOADED if _has_br_netfilter() else _NOT_LOADED
-
-
-def state_after_packages(options: PrepareOptions) -> list[HostItem]:
-    """Return what a run adds to the end state if its packages turn out to bring br_netfilter, or modprobe."""
-    items = [(ItemKind.KERNEL_MODULE, "br_netfilter", _LOADED, _NOT_LOADED),
-             (ItemKind.FILE, options.modules_file, _MODULES_TEXT, ABSENT)]
-    for sysctl in _BRIDGE_CALLS if options.bridge_nf_call else ():
-        items += [(ItemKind.SYSCTL, sysctl.name, sysctl.value, ABSENT),
-                  (ItemKind.SAVED_SYSCTL, f"{sysctl.name} in {options.sysctl_file}", sysctl.value, ABSENT)]
-    return [HostItem(kind.value, name, value, present, is_required=False) for kind, name, value, present in items]
+    return LOADED if _has_br_netfilter() else NOT_LOADED
 
 
 def _can_load(module: str) -> bool:
@@ -201,14 +129,14 @@ def _can_load(module: str) -> bool:
 
 
 def _has_br_netfilter() -> bool:
-    return _is_br_netfilter_loaded() or _current_value(_BRIDGE_CALLS[0]) is not None
+    return _is_br_netfilter_loaded() or _current_value(BRIDGE_CALLS[0]) is not None
 
 
 def switched_bridge_values(br_netfilter: bool, bridge_nf_call: bool) -> list[str]:
     """Return the present values of the sysctls for bridges that these options switch on. A missing one is empty."""
     if not _has_br_netfilter():
         return [""] if br_netfilter and _can_load("br_netfilter") else []
-    return ["0"] if bridge_nf_call and "0" in map(_current_value, _BRIDGE_CALLS) else []
+    return ["0"] if bridge_nf_call and "0" in map(_current_value, BRIDGE_CALLS) else []
 
 
 def _is_br_netfilter_loaded() -> bool:
@@ -219,9 +147,9 @@ def _is_br_netfilter_loaded() -> bool:
 def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> bool:
     """Return whether this run loads the module."""
     if _has_br_netfilter():
-        changes.leaves(ItemKind.KERNEL_MODULE, "br_netfilter", _LOADED, _LOADED)
+        changes.leaves(ItemKind.KERNEL_MODULE, "br_netfilter", LOADED, LOADED)
         if _is_br_netfilter_loaded():
-            changes.write_own_file(modules_file, _MODULES_TEXT)
+            changes.write_own_file(modules_file, MODULES_TEXT)
     elif changes.check_mode and not find_tool("modprobe"):
         changes.notes.append("without modprobe, check mode cannot tell whether the kernel module br_netfilter is "
                              "available. If it is, a real run loads it and sets its sysctls.")
@@ -229,15 +157,15 @@ def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> bool:
     elif _can_load("br_netfilter"):
         changes.record("br_netfilter", "not loaded\n", "loaded\n")
         changes.list_change(KERNEL_MODULE, "br_netfilter", "loaded")
-        changes.leaves(ItemKind.KERNEL_MODULE, "br_netfilter", _LOADED, _NOT_LOADED)
-        for sysctl in _BRIDGE_CALLS:
+        changes.leaves(ItemKind.KERNEL_MODULE, "br_netfilter", LOADED, NOT_LOADED)
+        for sysctl in BRIDGE_CALLS:
             changes.list_change(SYSCTL, sysctl.name, f"none → {sysctl.value}")
         # To load it switches these on. With all of them off, it has no effect.
         for tool in ("iptables", "ip6tables", "arptables"):
             changes.before_change(f"/proc/sys/net/bridge/bridge-nf-call-{tool}", "0")
         if not changes.check_mode:
             run_tool([find_tool("modprobe") or "modprobe", "br_netfilter"])
-        changes.write_own_file(modules_file, _MODULES_TEXT)
+        changes.write_own_file(modules_file, MODULES_TEXT)
         return True
     else:
         changes.notes.append("the kernel module br_netfilter is not available. iptables does not see packets between "
@@ -245,14 +173,14 @@ def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> bool:
     return False
 
 
-def _enabled_sysctls(options: PrepareOptions) -> list[_Sysctl]:
+def _enabled_sysctls(options: PrepareOptions) -> list[NeededSysctl]:
     sysctls = []
     if options.ip_forward:
         sysctls.append(_IP_FORWARD)
     if options.forwards_ipv6:
         sysctls.append(_IPV6_FORWARDING)
     if options.bridge_nf_call:
-        sysctls += _BRIDGE_CALLS
+        sysctls += BRIDGE_CALLS
     return sysctls
 
 
@@ -287,13 +215,13 @@ def _localnet(options: PrepareOptions, planned: PlannedRun | None, changes: Syst
     reconcile_localnet(request, rules or LoopbackRules.of_node(), changes, warn)
 
 
-def _current_value(sysctl: _Sysctl) -> str | None:
+def _current_value(sysctl: NeededSysctl) -> str | None:
     text = read_text(f"/proc/sys/{path_of(sysctl.name)}")
     return None if text is None else text.strip()
 
 
-def _set_sysctls(first: Sequence[_Sysctl], others: Sequence[_Sysctl], path: str, changes: SystemChanges,
-                 warn: Callable[[str], None], new: Sequence[_Sysctl] = ()) -> None:
+def _set_sysctls(first: Sequence[NeededSysctl], others: Sequence[NeededSysctl], path: str, changes: SystemChanges,
+                 warn: Callable[[str], None], new: Sequence[NeededSysctl] = ()) -> None:
     """Set sysctls now and at boot.
 
     ``first``: those without which no other one may be set. ``new``: those that a new kernel module has switched on.
@@ -326,7 +254,7 @@ def _set_sysctls(first: Sequence[_Sysctl], others: Sequence[_Sysctl], path: str,
         warn(warning)
 
 
-def _set_now(sysctl: _Sysctl, current: str, changes: SystemChanges) -> None:
+def _set_now(sysctl: NeededSysctl, current: str, changes: SystemChanges) -> None:
     if current == sysctl.value:
         return
     changes.list_change(SYSCTL, sysctl.name, f"{current} → {sysctl.value}")

@@ -31,16 +31,16 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES
 from ..netfilter.plan.client_blocks import BypassWarning
 from ..node_state.check_mode import CheckModeState
-from ..reconcile.context import OFFER, RunContext
+from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
 from ..reconcile.node_harm import BLOCKED_CLIENTS, DROPPED, HARMS
 from ..reconcile.reconcile import with_traffic
-from ..reconcile.result import OWN_SHA256, RunResult
+from ..reconcile.result import LEFT_OUT, OFFER, OWN_SHA256, RunResult
 from ..reconcile.run import is_in_own_table, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import LEFT_OUT, with_surroundings
+from ..reconcile.traffic import with_surroundings
 from ..state_dir import StateDir
 from ..system.saved_firewall import saved_rule_warnings
 from ..trace.compare.traffic import TrafficEffects

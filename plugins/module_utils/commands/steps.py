@@ -32,12 +32,13 @@ from ..netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES
 from ..reconcile.context import WriteNeeded
 from ..reconcile.node_harm import HARMS
 from ..reconcile.owner import SERVICE_MODULE, is_followed_node
-from ..reconcile.result import edits_in, traffic_of_module
+from ..reconcile.result import STORED_PARTS, edits_in, traffic_of_module
 from ..reconcile.writer_change import KEPT_BY_PROXY
 from ..runtime_files import machine_identity
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
-from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, PlannedRun, planned_rules
+from ..system.localnet import PlannedRun, planned_rules
+from ..system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
 from .missing_input import check_unmanaged, has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .noted_runs import note_run, read_noted_runs
@@ -46,7 +47,7 @@ from .pod_service_step import POD_SERVICE, pod_service_result
 from .rule_modules import definition_of, mode_after
 from .run_module import ORIGINS, OpenResult, module_result, validated_run
 from .service_writer import is_kept_by_proxy, note_writer_change
-from .stored_parts import STORED_PARTS, stored_parts
+from .stored_parts import stored_parts
 from .used_names import read_used_names, store_used_names
 
 _Step = Mapping[str, Any]
@@ -406,7 +407,7 @@ class _StepsRun:
     def _prepare(self, run: Callable[..., _Result], options: Any, *arguments: Any) -> _Result:
         """Run ``prepare_node``. Under a guard, it saves each old value first."""
         from ..agent.commit_confirm import old_settings
-        from .prepare_node import MISSING
+        from .prepare_options import MISSING
         if self._guard and not options.check_mode:
             with old_settings.saving(*self._guard) as save:
                 return run(options, *arguments, save)
@@ -425,8 +426,8 @@ class _StepsRun:
 def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
     """Return the options of a module, its function, and the arguments between options and ``warn``."""
     if module == "prepare_node":
-        from . import prepare_node
-        return prepare_node.PrepareOptions, prepare_node.run, (with_diff,)
+        from . import prepare_node, prepare_options
+        return prepare_options.PrepareOptions, prepare_node.run, (with_diff,)
     if module == "persist_rules":
         from . import agent_options, persist_rules
         return agent_options.PersistOptions, persist_rules.run, (with_diff,)

@@ -21,9 +21,6 @@ from ..state_dir import StateDir, read_text
 from ..system.unit_texts import FOLLOW_SERVICE, RESTORE
 from ..system.units import service_manager
 
-#: The key of the answer of ``steps``.
-STORED_PARTS = "nodenet_stored_parts"
-
 
 def stored_parts(state_dir: StateDir) -> dict[str, Any]:
     """Return ``modules`` and ``unit_dir``; nothing if the node has neither. Raises ``NewerFormatError``."""

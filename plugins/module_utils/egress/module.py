@@ -27,7 +27,8 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane
-from ..reconcile.traffic import LAST_EGRESS, LEFT_OUT, LISTED_EGRESS
+from ..reconcile.result import LEFT_OUT
+from ..reconcile.traffic import LAST_EGRESS, LISTED_EGRESS
 from ..trace.model.ranges import intersect
 from ..trace.model.values import network_ranges
 from .entries import EgressEntry, addresses_by_name, read_entries

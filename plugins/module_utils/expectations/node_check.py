@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from ..felix.address_names import FLOATING_IPS, shown_entries
+from ..felix.address_names import shown_entries
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import FAMILIES
@@ -24,6 +24,7 @@ from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
 from ..reconcile.family_rules import FamilyRules
+from ..reconcile.outlook_fields import FLOATING_IPS
 from ..reconcile.traffic import RELEASED
 from ..reconcile.whole_run import JointChange
 from ..trace.compare.frontends import has_proxy_rules

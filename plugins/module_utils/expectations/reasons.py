@@ -8,11 +8,12 @@ from __future__ import annotations
 from functools import cached_property
 
 from ..felix import names as felix
-from ..felix.address_names import BLOCKED_RANGES, POOLS, shown_entries
+from ..felix.address_names import shown_entries
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..messages import printable
 from ..netfilter.nftables import own_table
 from ..netfilter.nftables.egress_rules import KEEP, rule_in
+from ..reconcile.outlook_fields import BLOCKED_RANGES, POOLS
 from ..trace.evaluate.connection import Exchange, place_of
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import Branch, Step

@@ -13,6 +13,7 @@ from ..netfilter.nftables.model import NFT_FAMILIES, NftChain, NftTable
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.nftables.own_table import rules_of
 from ..own_table.floating_rules import keys_in
+from ..reconcile.outlook_fields import BLOCKED_RANGES, FLOATING_IPS, MASQUERADED, POOLS
 from ..trace.compare.address_names import AddressName
 from ..trace.compare.chosen_sources import own_table_in
 from ..trace.compare.pools import ALL_HOSTS, ALL_POOLS, MASQUERADED_POOLS, by_addresses, calico_table, set_members
@@ -23,10 +24,6 @@ from . import names
 from .floating_ips.chains import mappings_in
 from .ip_pools import Pool
 
-#: The kinds of ``shown_entries``, and the value of a pool whose pods are masqueraded.
-FLOATING_IPS, POOLS, BLOCKED_RANGES, MASQUERADED = "floating_ips", "pools", "blocked_ranges", "masqueraded"
-#: The other kinds of an outlook. It has them only if they have entries.
-MAPPING_KEYS, EGRESS_ENTRIES = "mapping_keys", "egress_entries"
 _destinations = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) ").findall
 _blocks = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) .*?\b(DROP|REJECT|drop|reject)\b").findall
 _hairpins = re.compile(r"^(?:-s|ip6? daddr) ([0-9a-f.:]+)(?:/32|/128)? .* (?:--to-source|snat to) (\S+)").findall

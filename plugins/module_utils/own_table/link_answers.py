@@ -9,10 +9,10 @@ unknown, so an address for which nobody answers can still work through a route t
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..cluster.inside import ClusterAddresses
 from ..cluster.lenient import mappings_among, value_at
@@ -26,42 +26,9 @@ from ..node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, pla
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.parts.sysctls import sysctl_part
 from ..node_state.state import NodeState
+from .link_answer import LinkAnswer
 
-#: The key of these answers in an outlook, and among the facts of a node state.
-LINK_ANSWERS = "link_answers"
 _ARP_IGNORE = sysctl_part("net/ipv4/conf/all/arp_ignore")
-
-
-class LinkAnswer(NamedTuple):
-    """Who answers for one address, as one node sees it."""
-
-    address: str
-    link: str
-    #: Those with which the node answers on this link. Some modes of a bond use the MACs of its ports.
-    own_macs: Sequence[str]
-    #: Whether the node announces the address now, and whether it does so after the run.
-    announces: bool
-    will_announce: bool
-    #: The MACs of the other machines that answer; None if the node has not asked.
-    others: Sequence[str] | None = None
-    #: Why it could not ask.
-    error: str = ""
-    #: If nobody answers: whether the node has a route for the single address, which BGP can spread, or tracks a
-    #: connection that has arrived for it from the link.
-    is_routed: bool = False
-    #: The Node behind each of ``others`` that may give the address up, because the pod that it names is here now.
-    old_nodes: Mapping[str, str] = {}
-
-    @property
-    def begins(self) -> bool:
-        """Whether the node begins to announce the address."""
-        return self.will_announce and not self.announces
-
-    @property
-    def silence(self) -> str:
-        """Says that nobody answers, without the address."""
-        return (f"it is in the subnet of {self.link}, where nobody answers "
-                f"{'neighbour solicitations' if ':' in self.address else 'ARP'} for it")
 
 
 def ask_links(node: NodeState, floating_ips: Iterable[str], desired: Collection[str],

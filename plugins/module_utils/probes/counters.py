@@ -18,7 +18,7 @@ from threading import Event
 from typing import BinaryIO
 
 from ..netfilter.kernel.netlink import NETLINK_NETFILTER, NETLINK_ROUTE, Netlink, attributes, printable_name
-from ..sender.pods import Source
+from ..sender.source import Source
 from .counter_names import LINK_COLUMNS, MEANINGS, OF_CONNTRACK, QUEUE_DROPS, QUEUE_LENGTH, QUEUE_SENT, TC_DROPS
 from .model import DropCounter, Interval
 

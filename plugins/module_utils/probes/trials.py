@@ -16,7 +16,8 @@ from typing import Optional
 from ..node_state.from_kernel import KernelState
 from ..sender.attempts import DNS, ECHO, TCP, Attempt, AttemptOutcome, Connection, family_in
 from ..sender.packets import attempt
-from ..sender.pods import Source, find_pods, find_sources, not_found
+from ..sender.pods import find_pods, find_sources, not_found
+from ..sender.source import Source
 from .model import (
     ARRIVED,
     LOST,

@@ -26,7 +26,8 @@ from ..netfilter.kernel.process import run_detached
 from ..netfilter.kernel.rtnetlink import read_neighbours
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.network import NETWORK
-from ..sender.pods import Source, find_pods
+from ..sender.pods import find_pods
+from ..sender.source import Source
 from .counters import counting
 from .exits import Exits
 from .headers import HeaderReader

@@ -34,8 +34,6 @@ if TYPE_CHECKING:
 
 #: Table and name of a chain in which kube-proxy always has rules.
 _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
-#: The field of a result that has ``RunContext.offer``.
-OFFER = "offer"
 
 
 class WriteNeeded(Exception):

@@ -15,6 +15,10 @@ THE_OUTSIDE = "the outside"
 #: The kinds of patches, in their order. ``UNRECORDED`` has all steps but the options, if the old objects are unknown.
 DRIFT, UNRECORDED, OBJECTS, STATE, OPTION, LISTS = PATCH_KINDS = (
     "drift", "unrecorded", "objects", "state", "option", "lists")
+#: The kinds of ``shown_entries``, and the value of a pool whose pods are masqueraded.
+FLOATING_IPS, POOLS, BLOCKED_RANGES, MASQUERADED = "floating_ips", "pools", "blocked_ranges", "masqueraded"
+#: The other kinds of an outlook. It has them only if they have entries.
+MAPPING_KEYS, EGRESS_ENTRIES = "mapping_keys", "egress_entries"
 
 
 class PatchCause(NamedTuple):

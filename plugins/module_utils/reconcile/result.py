@@ -52,6 +52,13 @@ ModuleEdits = Mapping[str, Mapping[str, Any]]
 #: Marks the warning that another program manages the rules. An audit expects that program, so it is no public code.
 #: Its subjects are the programs that certainly run.
 OTHER_PROGRAM = "other-program"
+#: The field of a result that has ``RunContext.offer``.
+OFFER = "offer"
+#: The errors about the egress entries that a run leaves out. Only with this fact does it write the others. It is also
+#: the key of these texts in the result of a step.
+LEFT_OUT = "nodenet_left_out"
+#: The key under which ``steps`` tells a removal what earlier runs have left on the node.
+STORED_PARTS = "nodenet_stored_parts"
 
 
 class RunResult(NamedTuple):

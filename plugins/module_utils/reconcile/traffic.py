@@ -45,9 +45,6 @@ ADDED_ADDRESSES = "added addresses"
 LISTED_EGRESS = "egress entries"
 #: That of a function which returns the same for the last run.
 LAST_EGRESS = "last egress entries"
-#: The errors about the egress entries that a run leaves out. Only with this fact does it write the others. It is also
-#: the key of these texts in the result of a step.
-LEFT_OUT = "nodenet_left_out"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 #: The time limit for reading the tracked connections.

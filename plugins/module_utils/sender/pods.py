@@ -5,10 +5,8 @@
 
 from __future__ import annotations
 
-import socket
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
-from typing import NamedTuple, TypeVar
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.interfaces import local_addresses
@@ -20,41 +18,11 @@ from ..netfilter.kernel.table_names import legacy_tables
 from ..netfilter.model import FAMILIES
 from ..trace.model.ranges import contains, union
 from ..trace.model.values import address_number, network_ranges
-from .attempts import Connection, family_in
+from .attempts import family_in
+from .source import Source
 
 #: Links of a VPN, and of a virtual machine as with Kata Containers, which takes the replies to our packets.
 _DIVERTING_LINKS = ("tun", "wireguard", "bridge", "xfrm")
-_Result = TypeVar("_Result")
-
-
-class Source(NamedTuple):
-    """One address of a pod, or of the node itself."""
-
-    address: str
-    #: The file descriptor of the pod's network namespace; None for the node.
-    namespace: int | None = None
-    #: The pod has rules or links of its own, which no trace evaluates.
-    has_own_rules: bool = False
-    #: A process of the pod; empty if none is known.
-    pid: str = ""
-    #: See ``PodNamespace``.
-    is_abandoned: bool = False
-
-    def run(self, action: Callable[[], _Result]) -> _Result:
-        """Return what an action returns in the namespace. Raises ``OSError``."""
-        return action() if self.namespace is None else run_in(self.namespace, action)
-
-    def is_used_for(self, connection: Connection) -> bool:
-        """Return whether the pod still has the address, and its routes select it for a destination."""
-        def selected() -> bool:
-            with socket.socket(socket.AF_INET6 if ":" in self.address else socket.AF_INET, socket.SOCK_DGRAM) as client:
-                # This sends nothing.
-                client.connect((connection.address, 9))
-                return address_number(client.getsockname()[0]) == address_number(self.address)
-
-        with suppress(OSError):
-            return self.run(selected)
-        return False
 
 
 def find_pods(networks: Sequence[str], cleanup: ExitStack, uids: Mapping[str, str] | None = None) -> list[Source]:

@@ -27,10 +27,8 @@ from ..stored.format import StateError
 from ..sysctl_files import without_line
 from .changes import SystemChanges
 from .end_state import ItemKind
+from .localnet_options import names_loopback
 from .system_change import SYSCTL
-
-#: When the module runs: without a task that writes rules, or before or after one.
-ALONE, BEFORE_RULES, AFTER_RULES = "alone", "before_rules", "after_rules"
 
 _WISH_TEXT = f"The node agent sets {NAME} after it has restored the service rules.\n"
 _CLOSES = f"this run switches off {NAME}, which closes the node ports on 127.0.0.1"
@@ -81,11 +79,6 @@ def asks_for_localhost(run: PastRun) -> bool:
         return run.written(name) if name in run.given or not run.is_guess(name) else None
 
     return bool(known("localhost_nodeports")) or names_loopback(known("nodeport_addresses") or ())
-
-
-def names_loopback(nodeport_addresses: Iterable[str]) -> bool:
-    """Return whether one of the networks has only loopback addresses."""
-    return any(str(network).startswith(("127.", "localhost")) for network in nodeport_addresses)
 
 
 def reconcile_localnet(request: LocalnetRequest, rules: LoopbackRules, changes: SystemChanges,

@@ -5,7 +5,8 @@
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS, exit_with
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import PrepareOptions, run
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import run
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_options import PrepareOptions
 
 
 def main() -> None:

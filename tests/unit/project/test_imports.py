@@ -14,7 +14,8 @@ from pathlib import Path
 _PLUGINS = Path(__file__).parents[3] / "plugins"
 #: The borders at which a run loads only the code that it needs. On a node, that code is in memory.
 _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modules/node_audit.py",
-                   "plugin_utils/diagnose/audit/expectations.py", *(
+                   "filter/_api_access.py", "plugin_utils/common/bundles/contents.py",
+                   "plugin_utils/common/bundles/layouts.py", "plugin_utils/diagnose/audit/expectations.py", *(
     f"module_utils/{path}.py" for path in (
         "commands/cli", "commands/rule_modules", "commands/run_module", "commands/steps", "agent/healing/heal",
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
@@ -27,7 +28,7 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
         "agent/commit_confirm/self_check", "agent/commit_confirm/trial_phase", "reconcile/iptables/route_localnet",
         "egress/module", "felix/floating_ips/module", "felix/floating_ips/entries", "agent/own_entries",
         "agent/follow/follow", "commands/last_rules", "agent/older_runs", "ingress/module",
-        "commands/node_agent"))}
+        "commands/node_agent", "commands/resident", "expectations/trials/sending"))}
 
 
 def test_imports_are_relative_and_rarely_in_functions():
@@ -62,3 +63,13 @@ def test_a_look_loads_no_client_of_the_api_and_no_traces_of_expectations():
     loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
     assert "commands.outlook" in loaded
     assert not {"cluster.api_client", "http.client", "expectations.node_check"}.intersection(loaded)
+
+
+def test_the_role_loads_no_planner_no_tracer_and_no_reader_of_rules_on_the_controller():
+    plugins = [f"ansible_collections.metal.nodenet.plugins.{path.parent.name}.{path.stem}" for pattern in (
+        "action/_change_step.py", "filter/*.py", "lookup/*.py") for path in _PLUGINS.glob(pattern)]
+    script = f"import sys, {', '.join(plugins)}\nprint(*(name.rpartition('.module_utils.')[2] for name in sys.modules))"
+    loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
+    assert "commands.arguments" in loaded
+    assert not {"reconcile.context", "node_state.state", "trace.evaluate.rule_set", "netfilter.kernel.iptables",
+                "netfilter.kernel.nft", "cluster.api_client"}.intersection(loaded)

@@ -20,7 +20,7 @@ from ...expectations.trials.records import ExpectedTrial, TrialPhase, TrialSet
 from ...expectations.trials.sending import later_trials
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.process import run_detached
-from ...sender.pods import Source
+from ...sender.source import Source
 from ...state_dir import StateDir, WriteError
 from . import own_trials
 from .own_trials import OwnTrials

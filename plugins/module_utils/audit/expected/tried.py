@@ -22,7 +22,8 @@ from ...expectations.trials.records import MOST_ENDPOINTS, EntryTargets, Expecte
 from ...expectations.trials.sending import first_trials, later_trials
 from ...expectations.trials.targets import TargetFinder
 from ...node_state.state import NodeState
-from ...sender.pods import Source, find_pods
+from ...sender.pods import find_pods
+from ...sender.source import Source
 from .records import TriedConnection
 from .traced import NodeObjects
 

@@ -24,7 +24,7 @@ from ...netfilter.errors import NetfilterError
 from ...node_state.state import NodeState
 from ...reconcile.family_rules import FamilyRules
 from ...sender.attempts import family_in
-from ...sender.pods import Source
+from ...sender.source import Source
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.address_sets import SetConnector
 from ...trace.evaluate.rule_set import RuleSet

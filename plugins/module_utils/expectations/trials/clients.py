@@ -18,7 +18,8 @@ from ...node_state.state import NodeState
 from ...pods.local import LOCAL_PODS
 from ...sender.attempts import family_in
 from ...sender.limits import NetworkAddresses, is_forbidden
-from ...sender.pods import Source, find_pods
+from ...sender.pods import find_pods
+from ...sender.source import Source
 from ...trace.compare.surroundings import Surroundings
 from ...trace.model.ranges import intersect
 from ...trace.model.routing import Routing

@@ -16,7 +16,7 @@ from ...netfilter.errors import NetfilterError
 from ...netfilter.model import IPV4
 from ...sender.attempts import Connection, family_in
 from ...sender.packets import AttemptObserver, open_socket
-from ...sender.pods import Source, find_pods
+from ...sender.source import Source
 from .own_flows import OwnFlows
 from .records import (
     MOST_CANDIDATES,
@@ -166,7 +166,12 @@ def _repeated(trials: Sequence[ExpectedTrial], phase: str, deadline: float) -> l
 def _sources(trials: Sequence[ExpectedTrial], cleanup: ExitStack) -> dict[ExpectedTrial, Source]:
     """Return the clients of trials, without the pods that have ended."""
     addresses = list({trial.source for trial in trials if trial.namespace})
-    pods = {pod_key(pod.address, _inode(pod)): pod for pod in find_pods(addresses, cleanup)} if addresses else {}
+    pods = {}
+    if addresses:
+        # The controller sends, too, and has no pods.
+        from ...sender.pods import find_pods
+
+        pods = {pod_key(pod.address, _inode(pod)): pod for pod in find_pods(addresses, cleanup)}
     sources = {trial: pods.get(trial.client) if trial.namespace else Source(trial.source) for trial in trials}
     return {trial: source for trial, source in sources.items() if source}
 

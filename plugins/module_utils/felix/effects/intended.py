@@ -27,13 +27,14 @@ from enum import Enum
 from itertools import islice
 from typing import NamedTuple
 
+from ...reconcile.outlook_fields import BLOCKED_RANGES, FLOATING_IPS, POOLS
 from ...trace.compare.open_ports import OpenPorts, open_ports_in
 from ...trace.compare.pools import ALL_HOSTS, set_members
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.ranges import ANY, Ranges, interface_names, intersect, intervals, subtract, union
 from ...trace.model.values import network_ranges, port_range
 from .. import names
-from ..address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS, rules_of_chain, shown_entries
+from ..address_names import rules_of_chain, shown_entries
 from ..masquerade.chains import settings_in
 from .records import EffectKind
 

@@ -18,8 +18,17 @@ from functools import cached_property
 from ipaddress import ip_network
 from itertools import product
 
-from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
-from ....module_utils.reconcile.outlook_fields import DRIFT, OBJECTS, OPTION, STATE, PatchCause
+from ....module_utils.reconcile.outlook_fields import (
+    BLOCKED_RANGES,
+    DRIFT,
+    EGRESS_ENTRIES,
+    FLOATING_IPS,
+    OBJECTS,
+    OPTION,
+    POOLS,
+    STATE,
+    PatchCause,
+)
 from ....module_utils.trace.compare.kinds import Failure, FrontendChange, PodPlace
 from ....module_utils.trace.compare.traffic import NO_ENDPOINTS
 from ....module_utils.trace.model.describe import LOCALHOST

@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.commands.stored_parts import STORED_PARTS
+from ....module_utils.reconcile.result import STORED_PARTS
 from ....module_utils.reconcile.writer_change import KEPT_BY_PROXY
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
+from ....module_utils.system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.rule_request import ModuleCluster, RuleRequest, RuleRequests
 from ...common.report.repeats import alike_on_all_nodes
 from ...common.report.results import UNREACHABLE, error_of

@@ -20,13 +20,11 @@ from ....module_utils.expectations.results import (
     as_json,
     module_with_objects,
 )
-from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.felix.ip_pools import read_pools
-from ....module_utils.own_table.link_answers import LINK_ANSWERS, LinkAnswer
-from ....module_utils.reconcile.context import OFFER
+from ....module_utils.own_table.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
-from ....module_utils.reconcile.outlook_fields import FoundCauses
-from ....module_utils.reconcile.result import CAUSES, edits_in
+from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses
+from ....module_utils.reconcile.result import CAUSES, OFFER, edits_in
 from ...common.node.exported_pods import pool_networks_in
 from ...common.report.results import OUTLOOK, error_of
 from ...common.runtime.private_names import task_of

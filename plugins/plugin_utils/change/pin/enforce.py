@@ -14,8 +14,8 @@ from typing import Any, Protocol
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mapping_in
-from ....module_utils.felix.address_names import FLOATING_IPS
 from ....module_utils.messages import first_names
+from ....module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256, SHA256_BESIDE_PODS
 from ....module_utils.stored.format import StateError
 from ....module_utils.system.end_state import HostItem

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ....module_utils.commands.arguments import ARGUMENTS
-from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
+from ....module_utils.reconcile.outlook_fields import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256, SHA256_BESIDE_PODS
 from ...common.variables.protections import protects_less
 from ...common.variables.settings import KUBE_PROXY, Options, role_variables

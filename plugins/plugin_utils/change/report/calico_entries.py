@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ....module_utils.felix.address_names import EGRESS_ENTRIES, FLOATING_IPS, MASQUERADED, POOLS
+from ....module_utils.reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, MASQUERADED, POOLS
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.kinds import Failure
 from ....module_utils.trace.model.ranges import subtract, union

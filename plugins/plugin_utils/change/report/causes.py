@@ -15,12 +15,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
-from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, MAPPING_KEYS, POOLS
 from ....module_utils.felix.effects.records import EffectKind, EntryEffect
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
 from ....module_utils.reconcile.outlook_fields import (
+    BLOCKED_RANGES,
     DRIFT,
+    EGRESS_ENTRIES,
+    FLOATING_IPS,
+    MAPPING_KEYS,
     OPTION,
+    POOLS,
     STATE,
     UNRECORDED,
     FoundCauses,

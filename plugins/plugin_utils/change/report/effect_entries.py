@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
-from ....module_utils.felix.address_names import POOLS
 from ....module_utils.felix.effects.records import EffectKind, EffectState, EntryEffect
+from ....module_utils.reconcile.outlook_fields import POOLS
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ..judge.entry_effects import EffectCause, MissingEffect, reason_of

@@ -10,9 +10,9 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....module_utils.felix.address_names import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ....module_utils.netfilter.nftables.egress_rules import KEEP
 from ....module_utils.reconcile.origin import Origin
+from ....module_utils.reconcile.outlook_fields import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ....module_utils.trace.compare.effects import Effect
 from ....module_utils.trace.compare.kinds import Failure
 from ...common.report.groups import ModuleResult

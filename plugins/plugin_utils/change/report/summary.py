@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
-from ....module_utils.felix.address_names import POOLS
+from ....module_utils.reconcile.outlook_fields import POOLS
 from ....module_utils.trace.compare.effects import Effect
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import PLAN, Change

@@ -13,7 +13,7 @@ from ansible.module_utils.common.validation import check_type_list
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.expectations.layout import of_family, valid_networks
 from ....module_utils.netfilter.model import IPV6
-from ....module_utils.system.localnet import ALONE, BEFORE_RULES
+from ....module_utils.system.localnet_options import ALONE, BEFORE_RULES
 from ...common.node.exported_pods import pool_networks_in
 from ...common.variables.settings import Options, Variables
 

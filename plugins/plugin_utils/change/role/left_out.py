@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ....module_utils.reconcile.traffic import LEFT_OUT
+from ....module_utils.reconcile.result import LEFT_OUT
 from ...common.run_store import HostNotes
 from ...common.runtime.private_names import hide_source
 from ..journal.entries import enter

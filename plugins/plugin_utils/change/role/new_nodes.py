@@ -19,7 +19,7 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ....module_utils.reconcile.context import OFFER
+from ....module_utils.reconcile.result import OFFER
 from ...common.cluster.host_nodes import InventoryHost, NodeIndex, node_index
 from ...common.report.results import UNREACHABLE, error_of
 from ...common.run_store import HostNotes, once_per_run

@@ -16,7 +16,7 @@ from ....module_utils.commands.pod_service_step import POD_SERVICE
 from ....module_utils.commands.rule_modules import mode_after
 from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE, INGRESS_MODULE, OWN_LISTS, PREFIXES
 from ....module_utils.state_dir import DEFAULT_PATH
-from ....module_utils.system.localnet import AFTER_RULES, ALONE, BEFORE_RULES
+from ....module_utils.system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
 from ...common.node.role_arguments import file_removal_arguments, persist_arguments, prepare_arguments
 from ...common.runtime.inner_action import module_defaults
 from ...common.selection.tags import CALICO_NAT, EGRESS_TAG, INGRESS_TAG, KUBE_NAT, PERSISTENCE_ROLE, PREREQUISITES

@@ -16,7 +16,7 @@ from ....module_utils.diagnosis.summary import Fact, Summary
 from ....module_utils.expectations.results import ExpectationRequest, as_json, from_json
 from ....module_utils.expectations.trials.records import TrialSet
 from ....module_utils.messages import one_line
-from ....module_utils.sender.pods import Source
+from ....module_utils.sender.source import Source
 from ...common.cluster.reduce import ReducedFile
 from ...common.expected.host_entries import host_entries
 from ...common.node.exported_pods import ExportedPods, named_clients

@@ -9,7 +9,7 @@ from functools import partial
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
-from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import ALONE
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import ALONE
 from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.networks.tried_site import TriedSite

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import ALONE
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import ALONE
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import (

@@ -25,8 +25,8 @@ from .....module_utils.expectations.trials.records import (
     TrialSet,
 )
 from .....module_utils.expectations.trials.sending import first_trials, later_trials
-from .....module_utils.felix.address_names import FLOATING_IPS, POOLS
-from .....module_utils.sender.pods import Source
+from .....module_utils.reconcile.outlook_fields import FLOATING_IPS, POOLS
+from .....module_utils.sender.source import Source
 from ....common.cluster.saved_pods import noted_cluster_pods
 from ....common.node.exported_pods import pool_networks_in
 from ....common.node.membership import WITHOUT_NODE

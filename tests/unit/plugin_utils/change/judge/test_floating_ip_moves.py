@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import FLOATING_IPS
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import HostEvidence, Outlook
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floating_ips import fleet_floating_ips
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import (
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.outlook_fields import (
     BLOCKED_RANGES,
     FLOATING_IPS,
     POOLS,

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import BEFORE_RULES
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import BEFORE_RULES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.ipv6 import note_ipv6, objects_have_ipv6
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Options, Variables
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import BEFORE_RULES
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import BEFORE_RULES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.role_arguments import prepare_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, audited_modules
