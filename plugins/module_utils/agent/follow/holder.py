@@ -116,7 +116,9 @@ class AddressHolder:
             self._last_change = now
         self._held, self._missing, self._next_look = held, missing, math.inf
         if missing:
-            if now >= self._last_attempt + _SHORTEST_RETRY:
+            # An attempt sends a dozen broadcasts. While another machine answers, one question at a time is enough.
+            is_watched = self._rivals is not None and all(map(self._rivals.is_answered, missing))
+            if not is_watched and now >= self._last_attempt + _SHORTEST_RETRY:
                 self._last_attempt = now
                 self._answer_again()
             self._next_look = now + min(max((now - self._last_change) * _RETRY_PART, _SHORTEST_RETRY), _LONGEST_RETRY)
@@ -163,6 +165,8 @@ class AddressHolder:
             for remark, address, mac in listener.wait():
                 link = self._held.get(address)
                 if remark == Remark.REQUEST_FOR_CLAIM:
+                    if address in self._missing:
+                        rivals.forget(address)
                     self._take_over(address)
                 elif link and remark == Remark.QUESTION:
                     rivals.suspect(address, _RIVAL_PAUSE)

@@ -53,6 +53,15 @@ class RivalWatch:
         """Return whether a machine has answered the last question for an address."""
         return mac in self._rivals.get(address, ())
 
+    def is_answered(self, address: str) -> bool:
+        """Return whether another machine answers for an address, so that ``after_silence`` will be called."""
+        return address in self._rivals
+
+    def forget(self, address: str) -> None:
+        """Note that the other machine has given up an address."""
+        with self._changed:
+            self._rivals.pop(address, None)
+
     def suspect(self, address: str, pause: float = _ASKING_PAUSE) -> None:
         """Ask who answers for an address, as soon as the last question is so many seconds ago."""
         with self._changed:
