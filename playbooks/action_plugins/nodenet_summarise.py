@@ -13,10 +13,10 @@ from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.command_state import STATE
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.inner_action import run_action
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import (
     ignored_pattern,
 )
@@ -57,7 +57,7 @@ class ActionModule(ActionBase):
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
         # A node can also hang after its result is recorded, as during real connections.
         results = results_folder(arguments.get("results_dir", ""))
-        arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()
+        arguments["errors"] = {host: message for host, message in STATE.timed_out.all().items()
                                if not any(module.error for module in read_host(results / host))}
         report = run_action(self, "plan_report", arguments, variables.raw)
         if boolean(publishes):

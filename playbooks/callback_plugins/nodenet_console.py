@@ -17,11 +17,11 @@ from typing import Any
 import ansible.constants as C
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.command_state import STATE
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import flush, show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.processes import start_without_signals
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import WAITING
 
 DOCUMENTATION = r"""
 name: nodenet_console
@@ -101,7 +101,7 @@ class CallbackModule(CallbackBase):
     def _tick(self) -> None:
         while True:
             sleep(1)
-            if WAITING.all():
+            if STATE.waiting.all():
                 self._show_progress()
 
     def _show_progress(self) -> None:
@@ -111,7 +111,7 @@ class CallbackModule(CallbackBase):
         parts = []
         if self._done < self._total and self._is_on_all_hosts:
             parts.append(f"{self._done:,} of {self._total:,} nodes")
-        if waiting := WAITING.all():
+        if waiting := STATE.waiting.all():
             parts.append(f"waiting for {compact_hosts(sorted(set(waiting.values())))}")
         line = ", ".join(parts)
         if line and (line != self._shown or quiet >= _REPETITION):

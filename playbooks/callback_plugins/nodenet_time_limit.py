@@ -9,9 +9,9 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 from ansible.plugins.callback import CallbackBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.running_guards import RUNNING_GUARDS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.command_state import STATE
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.task_result import TaskResult
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import TIMED_OUT, limit_connection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.time_limit import limit_connection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables
 
 DOCUMENTATION = r"""
@@ -39,14 +39,14 @@ class CallbackModule(CallbackBase):
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
         """Switch the limit on or off. A play of the user may have repaired a node since it has timed out."""
-        TIMED_OUT.clear()
-        RUNNING_GUARDS.clear()
+        STATE.timed_out.clear()
+        STATE.running_guards.clear()
         works_on_nodes = play.get_ds().get("hosts") == "{{ fleet_hosts }}"
         ActionBase.__init__ = _limited_init if works_on_nodes else _UNLIMITED_INIT
 
     def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
         """Stop hurrying for a host that will not be confirmed."""
         if not ignore_errors:
-            RUNNING_GUARDS.discard(TaskResult.of(result).host)
+            STATE.running_guards.discard(TaskResult.of(result).host)
 
     v2_runner_on_unreachable = v2_runner_on_failed

@@ -47,10 +47,10 @@ from ..plugin_utils.common.cluster.host_nodes import node_candidates
 from ..plugin_utils.common.cluster.pod_names import name_endpoints
 from ..plugin_utils.common.cluster.reduce import ReducedFile, reduce_files
 from ..plugin_utils.common.cluster.sources import find_on_controller
+from ..plugin_utils.common.command_state import STATE
 from ..plugin_utils.common.node.mapped_pods import MappedPods
 from ..plugin_utils.common.node.membership import find_candidates
 from ..plugin_utils.common.node.selected_pods import SelectedPods
-from ..plugin_utils.common.report.pending import FINISHED
 from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
 from ..plugin_utils.common.run_store import once_per_run, run_folder
 from ..plugin_utils.common.runtime.python import run_on_node
@@ -102,7 +102,7 @@ class ActionModule(ActionBase):
         if recorder:
             recorder.write(result)
             if self._variables.is_on("nodenet_results_only"):
-                FINISHED.add(host)
+                STATE.finished.add(host)
                 # The report shows the rest. Ansible keeps the results of all hosts in one process.
                 return {"changed": False, "verdict": result["verdict"], **shown_as_skipped(result["verdict"] == FAILED)}
         return without_index(result)

@@ -17,8 +17,9 @@ from ..module_utils.stored.format import StateError
 from ..modules.plan_report import DOCUMENTATION
 from ..plugin_utils.change.report.write import report_plan
 from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
+from ..plugin_utils.common.command_state import STATE
 from ..plugin_utils.common.report.groups import ReportError
-from ..plugin_utils.common.report.pending import FINISHED, read_pending
+from ..plugin_utils.common.report.pending import read_pending
 from ..plugin_utils.common.report.results import results_folder
 from ..plugin_utils.common.report.write import begin_report
 from ..plugin_utils.common.terminal import escaping
@@ -73,6 +74,6 @@ def write_interrupted_report(snapshot: Mapping[str, Any]) -> dict[str, Any]:
     checked = ArgumentSpecValidator(ARGUMENTS).validate(pending)
     if checked.error_messages:
         raise AnsibleActionFail("; ".join(checked.error_messages))
-    finished = FINISHED.all()
+    finished = STATE.finished.all()
     errors = {host: _INTERRUPTED for host in pending["hosts"] if host not in finished}
     return write_report({**checked.validated_parameters, "errors": errors, "snapshot": snapshot}, connects)

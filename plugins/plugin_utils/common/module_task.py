@@ -11,8 +11,8 @@ from typing import Any
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.parsing.convert_bool import boolean
 
+from .command_state import STATE
 from .report.diff import with_explained_diff, without_hidden_diff
-from .report.pending import FINISHED
 from .report.results import UNREACHABLE, Recorder, without_index
 from .runtime.task_result import shown_as_skipped
 from .variables.settings import Options, Variables, task_options
@@ -42,7 +42,7 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
     except AnsibleError as error:
         result = {"failed": True, "msg": error.message}
     recorder.write(result)
-    FINISHED.add(str(variables.raw["inventory_hostname"]))
+    STATE.finished.add(str(variables.raw["inventory_hostname"]))
     # The task of a host that failed is shown as skipped. The report shows the error. Check mode changes nothing.
     return {"changed": bool(result.get("changed")) and not task.check_mode,
             "unreachable_node": "unreachable" in result, **shown_as_skipped(bool(result.get("failed")))}

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """What the processes of Ansible's tasks and its callback plugins share during a run.
 
-All of it is in :func:`run_folder`: :class:`HostNotes` for a fact about each host, :func:`once_per_run` for a value that
+All of it is in :func:`run_folder`: the fields of ``command_state.py``, :func:`once_per_run` for a value that
 all hosts need, and the files of the journal and of the reviews.
 """
 
@@ -11,12 +11,9 @@ from __future__ import annotations
 
 import fcntl
 import hashlib
-import json
 import os
 import pickle
-import shutil
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from typing import TypeVar
 
 import ansible.constants as C
@@ -30,51 +27,6 @@ _Value = TypeVar("_Value")
 def run_folder() -> str:
     """Return Ansible's private directory for this run, which all forks share. It ends with the run."""
     return str(C.DEFAULT_LOCAL_TMP)
-
-
-class HostNotes:
-    """A text for each of some hosts. Each instance needs a name of its own."""
-
-    def __init__(self, name: str) -> None:
-        self._name = name
-
-    @property
-    def _folder(self) -> Path:
-        return Path(run_folder(), f"nodenet-{self._name}")
-
-    def add(self, host: str, text: str = "") -> None:
-        """Store the text of a host."""
-        self._folder.mkdir(mode=0o700, exist_ok=True)
-        write_private(str(self._path(host)), json.dumps({host: text}).encode())
-
-    def discard(self, host: str) -> None:
-        """Remove a host, if it is there."""
-        self._path(host).unlink(missing_ok=True)
-
-    def clear(self) -> None:
-        """Remove all hosts."""
-        shutil.rmtree(self._folder, ignore_errors=True)
-
-    def get(self, host: str) -> str:
-        """Return the text of a host; empty if it has none."""
-        return _read(self._path(host)).get(host, "")
-
-    def __contains__(self, host: str) -> bool:
-        return self._path(host).exists()
-
-    def all(self) -> dict[str, str]:
-        """Return the texts by host."""
-        return {host: text for path in self._folder.glob("*.json") for host, text in _read(path).items()}
-
-    def _path(self, host: str) -> Path:
-        return self._folder / f"{hashlib.sha256(host.encode(errors='replace')).hexdigest()}.json"
-
-
-def _read(path: Path) -> dict[str, str]:
-    try:
-        return dict(json.loads(path.read_bytes()))
-    except FileNotFoundError:
-        return {}
 
 
 def once_per_run(purpose: str, paths: Iterable[str], compute: Callable[[str], _Value], folder: str = "") -> _Value:

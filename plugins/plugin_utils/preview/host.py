@@ -30,8 +30,8 @@ from ..common.bundles.states import saved_state
 from ..common.cluster.file import load_items, no_garbage_collection
 from ..common.cluster.host_nodes import node_candidates
 from ..common.cluster.pod_names import name_endpoints
+from ..common.command_state import STATE
 from ..common.node.mapped_pods import MappedPods
-from ..common.report.pending import FINISHED
 from ..common.report.results import OUTLOOK, Recorder
 from ..common.runtime.private_names import loader_of, task_of
 from ..common.runtime.vault import use_vault_passwords
@@ -69,7 +69,7 @@ def preview_host(action: Any, variables: Variables, folder: str, results_dir: st
             mark_placeholders(result["traffic"], facts.placeholders)
         mark_fields(result.get(CAUSES, {}).get("services", {}), facts.placeholders)
         recorders[name].write(result)
-    FINISHED.add(host.name)
+    STATE.finished.add(host.name)
     return not any(result.get("failed") for result in results.values())
 
 

@@ -25,6 +25,7 @@ from ....module_utils.own_table.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses
 from ....module_utils.reconcile.result import CAUSES, OFFER, edits_in
+from ...common.command_state import STATE
 from ...common.node.exported_pods import pool_networks_in
 from ...common.report.results import OUTLOOK, error_of
 from ...common.runtime.private_names import task_of
@@ -37,7 +38,6 @@ from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
 from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
-from ..records.machines import IDENTITIES
 from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult
 from .host_settings import STOP_HEALING, HostSettings
@@ -98,7 +98,7 @@ class NodeModules:
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
         record.effect_warnings, record.built_in = plain(fields["effect_warnings"]), plain(fields["built_in"])
         if fields.get("machine") and not (has_saves or settings.is_removal):
-            IDENTITIES.add(self.host, str(fields["machine"]))
+            STATE.machine_identities.set(self.host, str(fields["machine"]))
         record.work = [step for step, known in results.items()
                        if step in fields["checked"] or known.result.get("changed")]
         for module in settings.modules:

@@ -5,30 +5,28 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import Any
 
-from ...common.run_store import HostNotes
+from ...common.command_state import STATE
 
 #: The fields of ``Offer`` in ``kube_proxy/detect/other_nodes.py``.
 NodeOffer = Mapping[str, Any]
-_OFFERS = HostNotes("offers")
 
 
 def note_offer(host: str, offer: NodeOffer | None) -> None:
     """Replace the offer of a host."""
     if offer:
-        _OFFERS.add(host, json.dumps(offer))
+        STATE.offers.set(host, offer)
     else:
-        _OFFERS.discard(host)
+        STATE.offers.discard(host)
 
 
 def noted_offer(host: str) -> NodeOffer:
     """Return the offer of a host; an empty one if it has made none."""
-    return dict(json.loads(_OFFERS.get(host) or "{}"))
+    return STATE.offers.get(host) or {}
 
 
 def noted_offers() -> dict[str, NodeOffer]:
     """Return the offers by host, sorted."""
-    return {host: json.loads(text) for host, text in sorted(_OFFERS.all().items())}
+    return STATE.offers.all()

@@ -8,7 +8,6 @@ These notes are no part of a host's record, because hosts that are down or beyon
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from contextlib import suppress
 from typing import Any
@@ -17,7 +16,8 @@ from ansible.errors import AnsibleError
 
 from ....module_utils.cluster.file import ClusterFileError
 from ...common.cluster.host_nodes import NodeIndex, node_index
-from ...common.run_store import HostNotes, once_per_run
+from ...common.command_state import STATE
+from ...common.run_store import once_per_run
 from ...common.runtime.private_names import play_id, task_of, variables_in_play
 from ...common.runtime.templating import with_variables
 from ...common.selection.destinations import LOCAL, Destination, read_destination
@@ -25,12 +25,6 @@ from ...common.selection.host_pattern import hosts_beyond_limit
 from ...common.selection.same_machines import Machine, machines_in
 from ...common.variables.settings import Variables
 
-#: One note for all hosts: the destination of each, and whether it is beyond the limit.
-_DESTINATIONS = HostNotes("destinations")
-#: The cluster file of each host that a review has read.
-_CLUSTERS = HostNotes("cluster-files")
-#: See ``Machine.identity``.
-IDENTITIES = HostNotes("machine-identities")
 #: As extra variables, these are meant only for the hosts within ``--limit``.
 _OF_ONE_HOST = ("ansible_host", "ansible_ssh_host", "ansible_port", "ansible_ssh_port", "ansible_netns_name")
 
@@ -38,11 +32,10 @@ _OF_ONE_HOST = ("ansible_host", "ansible_ssh_host", "ansible_port", "ansible_ssh
 def note_machines(action: Any, variables: Variables, cluster_file: str = "") -> None:
     """Note the cluster file of the task's host. The first task of a play also notes the destinations of all hosts."""
     def note(_path: str) -> None:
-        known = json.loads(_DESTINATIONS.get("") or "{}")
-        _DESTINATIONS.add("", json.dumps({**known, **_destinations(action, variables)}))
+        STATE.destinations.set({**(STATE.destinations.get() or {}), **_destinations(action, variables)})
 
     once_per_run(f"destinations {play_id(task_of(action).get_play())}", (), note)
-    _CLUSTERS.add(str(variables.raw["inventory_hostname"]), cluster_file)
+    STATE.cluster_files.set(str(variables.raw["inventory_hostname"]), cluster_file)
 
 
 def _destinations(action: Any, variables: Variables) -> dict[str, tuple[Destination, bool]]:
@@ -63,7 +56,7 @@ def _destinations(action: Any, variables: Variables) -> dict[str, tuple[Destinat
 
 def noted_machines(cluster_file: str = "") -> list[Machine]:
     """Return the hosts of all plays so far. ``cluster_file``: that of all hosts, if they have noted none."""
-    files, notes = _CLUSTERS.all(), json.loads(_DESTINATIONS.get("") or "{}")
+    files, notes = STATE.cluster_files.all(), STATE.destinations.get() or {}
     # A host that no task has read belongs to the cluster of the others, if they have only one.
     if not cluster_file and len(set(files.values())) == 1:
         cluster_file = next(iter(files.values()))
@@ -73,7 +66,7 @@ def noted_machines(cluster_file: str = "") -> list[Machine]:
         by_file[files.get(host) or cluster_file][host] = Destination(*fields)
         if is_beyond_limit:
             with_role.add(host)
-    identities = IDENTITIES.all()
+    identities = STATE.machine_identities.all()
     machines = [machine for file, destinations in by_file.items()
                 for machine in machines_in(destinations, _nodes_in(file), file)]
     # The variables of other connection plugins do not tell the destination.

@@ -8,22 +8,21 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ...common.command_state import STATE
 from ...common.plan_value import INCOMPLETE, STATISTIC
-from ...common.run_store import HostNotes
 
 #: The value of ``nodenet_rollback_run`` after a write that has changed no node.
 NO_RUN = "none"
-_PLAN = HostNotes("plan-value")
 
 
 def note_plan(value: str) -> None:
     """Keep the value of the plan that a review has saved."""
-    _PLAN.add("", value)
+    STATE.plan_statistic.set(value)
 
 
 def review_statistics() -> dict[str, Any]:
     """Return those of a command that should have made a plan."""
-    return {STATISTIC: _PLAN.get("") or INCOMPLETE}
+    return {STATISTIC: STATE.plan_statistic.get() or INCOMPLETE}
 
 
 def write_statistics(results: Mapping[str, str], run_ids: Sequence[str]) -> dict[str, Any]:

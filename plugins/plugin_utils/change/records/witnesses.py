@@ -5,19 +5,15 @@
 
 from __future__ import annotations
 
-import json
-
-from ...common.run_store import HostNotes
+from ...common.command_state import STATE
 from ..judge.missing_services import Witness
-
-_NOTES = HostNotes("witnesses")
 
 
 def note_witness(host: str, witness: Witness) -> None:
     """Store that of one host."""
-    _NOTES.add(host, json.dumps(witness))
+    STATE.witnesses.set(host, witness)
 
 
 def noted_witnesses() -> list[Witness]:
     """Return those of all hosts that have been read."""
-    return [Witness(*json.loads(text)) for text in _NOTES.all().values()]
+    return [Witness(*fields) for fields in STATE.witnesses.all().values()]

@@ -13,10 +13,9 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.parsing.convert_bool import boolean
 
 from ....module_utils.cluster.lenient import value_at
+from ...common.command_state import STATE
 from ...common.report.values import first_of
-from ...common.run_store import HostNotes
 
-_WRITTEN = HostNotes("task-entries")
 #: The list of each module, and the fields that can name one of its entries.
 _LISTS: Mapping[str, tuple[str, list[tuple[str, ...]]]] = {
     "calico_masq": ("pools", [("cidr",), ("spec", "cidr")]), "floating_ip": ("mappings", [("external",)]),
@@ -31,7 +30,7 @@ class EarlierTasks:
     def __init__(self, host: str, module: str, options: Mapping[str, Any]) -> None:
         self._module, self._options, self._entries = module, options, _entries(module, options)
         self._place = json.dumps([host, module, options.get("families"), options.get("state_dir")])
-        self._earlier = set(json.loads(_WRITTEN.get(self._place) or "[]"))
+        self._earlier = set(STATE.task_entries.get(self._place) or ())
         self._is_present = (options.get("state") or "present") == "present"
 
     def check(self) -> None:
@@ -51,7 +50,7 @@ class EarlierTasks:
         """Note that the task has succeeded."""
         kept = set() if boolean(self._options.get("exclusive", True), strict=False) else self._earlier
         entries = kept | self._entries if self._is_present else kept - self._entries
-        _WRITTEN.add(self._place, json.dumps(sorted(entries)))
+        STATE.task_entries.set(self._place, sorted(entries))
 
 
 def _entries(module: str, options: Mapping[str, Any]) -> set[str]:

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleError
 
-from ...common.node.membership import WITHOUT_NODE
+from ...common.command_state import STATE
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.selection.same_machines import wrong_machines
 from ...common.step import INPUT_ERRORS
@@ -149,7 +149,7 @@ def _new_verdict(store: ReviewStore, use: ReviewedUse, changes: Mapping[str, Hos
     others = sorted(writing.intersection(passed).difference(changes, RUN.failed_hosts() or ()))
     known = {host: read_records(passed[host].name, [host])[host] for host in others}
     [review] = review_uses([RecordedUse(use, {**known, **changes})], is_whole=len(role_uses()) < 2,
-                           machines=noted_machines(), without_node=WITHOUT_NODE.all())
+                           machines=noted_machines(), without_node=STATE.without_node.all())
     is_shown_by_earlier_play = bool(others) and all(host in passed for host in changes)
     if review.is_refused or not is_shown_by_earlier_play:
         show_review(store, review)

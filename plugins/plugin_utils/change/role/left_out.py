@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from ....module_utils.reconcile.result import LEFT_OUT
-from ...common.run_store import HostNotes
+from ...common.command_state import STATE
 from ...common.runtime.private_names import hide_source
 from ..journal.entries import enter
 from ..journal.records import Noted
@@ -17,24 +17,23 @@ from ..look.modules import NodeModules
 if TYPE_CHECKING:
     from .judging import PlayHosts
 
-_ERRORS = HostNotes("left-out-entries")
 
 
 def note_left_out(modules: NodeModules) -> None:
     """Note the errors in the results of a look."""
     if errors := [modules.options(module).name_variables(text) for module, result in modules.results().items()
                   for text in result.get(LEFT_OUT, ())]:
-        _ERRORS.add(modules.host, ". ".join(errors))
+        STATE.left_out_entries.set(modules.host, ". ".join(errors))
 
 
 def has_left_out() -> bool:
     """Return whether a host has such an error."""
-    return bool(_ERRORS.all())
+    return bool(STATE.left_out_entries.all())
 
 
 def failing_hosts(hosts: PlayHosts) -> list[str]:
     """Return those that fail now. A whole batch of ``serial`` that fails ends the play, so only the last one may."""
-    errors = _ERRORS.all()
+    errors = STATE.left_out_entries.all()
     if not errors or (hosts.is_in_order and hosts.remaining[-1] not in hosts.batch):
         return []
     return [host for host in hosts.batch if host in errors] or list(hosts.batch[:1])
@@ -43,7 +42,7 @@ def failing_hosts(hosts: PlayHosts) -> list[str]:
 def fail_left_out(host: str, hosts: PlayHosts, task: Any) -> dict[str, Any]:
     """Return the result of the task. It also has the errors of earlier batches."""
     lines = [f"{name}: all else is up to date, but an entry is left out. {error}"
-             for name, error in _ERRORS.all().items() if name == host or name not in hosts.batch]
+             for name, error in STATE.left_out_entries.all().items() if name == host or name not in hosts.batch]
     enter(Noted(lines))
     hide_source(task)
     return {"failed": True, "msg": ". ".join(lines)}

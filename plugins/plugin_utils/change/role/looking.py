@@ -20,13 +20,14 @@ from ansible.utils.display import Display
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.netfilter.nftables.own_table import FLOATING_IP_MODULE
 from ...common.cluster.selection import IGNORED_BY_FOLLOW
+from ...common.command_state import STATE
 from ...common.node.membership import NO_NODE
 from ...common.report.groups import ModuleResult
 from ...common.report.results import UNREACHABLE
 from ...common.run_store import once_per_run
 from ...common.runtime.private_names import hide_source, play_id, task_of
 from ...common.runtime.task_result import shown_as_skipped
-from ...common.runtime.time_limit import TIMED_OUT, set_timeout
+from ...common.runtime.time_limit import set_timeout
 from ...common.selection.host_pattern import count_beyond_limit
 from ...common.step import INPUT_ERRORS
 from ...common.terminal import show_warning
@@ -62,7 +63,7 @@ from .play_nodes import add_hosts, closed_beyond_limit, waits_for_hosts
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
 from .request import RoleRequest
-from .summary import PINNED_CHECK, finish_earlier_uses
+from .summary import finish_earlier_uses
 from .uses import joined_record
 
 
@@ -113,7 +114,7 @@ class HostLook:
         """Do what must happen even if a variable is invalid."""
         entry, record, is_real_command = self._entry, self.record, not context.CLIARGS.get("check")
         # A play of the user may have repaired the node.
-        TIMED_OUT.discard(self._host)
+        STATE.timed_out.discard(self._host)
         record.folder = log_directory(self._variables)
         finish_earlier_uses(self._play, waits=self._is_check)
         if is_real_command and not self._request.plan_name:
@@ -131,7 +132,7 @@ class HostLook:
         if entry.is_pinned:
             self._use.update(is_pinned=True, needs_all_hosts=True)
             if self._is_check:
-                PINNED_CHECK.add(self._host)
+                STATE.pinned_checks.add(self._host)
         if entry.has_rules:
             self._use["fail_on"] = entry.fail_on()
 

@@ -21,12 +21,13 @@ from ansible.errors import AnsibleError
 
 from ....module_utils.reconcile.result import OFFER
 from ...common.cluster.host_nodes import InventoryHost, NodeIndex, node_index
+from ...common.command_state import STATE
 from ...common.report.results import UNREACHABLE, error_of
-from ...common.run_store import HostNotes, once_per_run
+from ...common.run_store import once_per_run
 from ...common.runtime.delegation import as_delegate
 from ...common.runtime.private_names import task_of
 from ...common.runtime.task_result import shown_as_skipped
-from ...common.runtime.time_limit import TIMED_OUT, NodeTimeout, set_timeout
+from ...common.runtime.time_limit import NodeTimeout, set_timeout
 from ...common.selection.host_pattern import hosts_beyond_limit
 from ...common.terminal import show_warning
 from ...common.variables.settings import KUBE_PROXY, Variables
@@ -41,8 +42,6 @@ from .protections import free_strategy
 
 #: So many nodes that have had rules are enough. To find them, a run reads at most so many hosts, one after the other.
 _ENOUGH, _MOST_HOSTS = 3, 20
-#: The hosts that should have been read, unless they have an offer.
-_WANTED = HostNotes("wanted-offers")
 
 
 def waits_for_others(settings: HostSettings, variables: Variables) -> bool:
@@ -62,10 +61,10 @@ def choose_hosts(action: Any, variables: Variables, review: str) -> dict[str, An
               if host in batch and offer["asks"] and not offer["is_configured"]]
     chosen = dict.fromkeys(hosts_to_ask(batch))
     for path in dict.fromkeys(_export_path(settings) for settings in asking if settings):
-        hosts = [host for host in _Cluster(action, variables, path).missing_hosts() if host not in _WANTED]
+        hosts = [host for host in _Cluster(action, variables, path).missing_hosts() if host not in STATE.wanted_offers]
         # An inventory often lists the new hosts together.
         for host in hosts[::len(hosts) // _MOST_HOSTS + 1]:
-            _WANTED.add(host)
+            STATE.wanted_offers.add(host)
             chosen[host] = None
     return {"hosts": [host for host in chosen if not _is_down(host, variables)]}
 
@@ -77,8 +76,8 @@ def read_offer(action: Any, variables: Variables, host: str) -> dict[str, Any]:
     set_timeout(action, str(variables.raw["inventory_hostname"]), NodeTimeout.of(own, 0, has_guard=False))
     with as_delegate(action, variables):
         ask_other_host(HostSteps(action, variables.raw), host)
-    has_enough = sum(not offer["asks"] for name, offer in noted_offers().items() if name in _WANTED) >= _ENOUGH
-    if has_enough or host not in _WANTED:
+    offers = [offer for name, offer in noted_offers().items() if name in STATE.wanted_offers and not offer["asks"]]
+    if len(offers) >= _ENOUGH or host not in STATE.wanted_offers:
         return shown_as_skipped()
     options = {"state_dir": own.read("kube_nat_state_dir") or own.read("node_state_dir"),
                "mode": own.read("kube_nat_mode"), "backend": own.read("kube_nat_backend") or own.read("node_backend"),
@@ -127,7 +126,7 @@ class _Cluster:
 
     def as_option(self) -> dict[str, Any]:
         """Return the option ``other_nodes``."""
-        unread = [] if self._offers else [host for host in self.missing_hosts() if host in _WANTED]
+        unread = [] if self._offers else [host for host in self.missing_hosts() if host in STATE.wanted_offers]
         return {"offers": _some_of_each_kind(self._offers), "unread": unread}
 
     def _is_missing_node(self, host: str) -> bool:
@@ -158,4 +157,4 @@ def _is_down(host: str, variables: Variables) -> bool:
     """Return whether this command has already waited for a host in vain."""
     error = HostRecord.read(host).error
     has_left = host in variables.raw["ansible_play_hosts_all"] and host not in variables.raw["ansible_play_hosts"]
-    return host in TIMED_OUT or error.startswith(UNREACHABLE) or (has_left and not error)
+    return host in STATE.timed_out or error.startswith(UNREACHABLE) or (has_left and not error)

@@ -10,18 +10,17 @@ host beyond ``--limit`` is asked only if a node has kept nothing about it, so th
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ...common.node.run_addresses import OPTION, SHOWN_BY_HOSTS, hosts_option, node_hosts
+from ...common.command_state import STATE
+from ...common.node.run_addresses import OPTION, hosts_option, node_hosts
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
-from ...common.run_store import HostNotes
 from ...common.runtime.private_names import task_of
 from ...common.selection.host_pattern import hosts_beyond_limit
 from ...common.terminal import show_warning
@@ -35,10 +34,6 @@ from ..report.containers import CONTAINER_GROUP
 _INSIDE = "inside"
 #: These hosts are asked one after the other. For the rest, the addresses in the inventory count.
 _MOST_BEYOND_LIMIT = 50
-#: The hosts for which the look of each host waits, as JSON.
-_AWAITED = HostNotes("awaited-hosts")
-#: The hosts that another one must ask, and those that were asked, also in vain.
-_CHOSEN, _ASKED = HostNotes("hosts-to-ask"), HostNotes("asked-hosts")
 
 
 def _hosts_by_module(action: Any, settings: HostSettings, variables: Variables) -> dict[str, list[str]]:
@@ -54,7 +49,7 @@ def waits_for_hosts(steps: HostSteps, settings: HostSettings, variables: Variabl
     modules, needed = list(by_module), set().union(*by_module.values())
     if not needed:
         return False
-    if settings.host not in SHOWN_BY_HOSTS:
+    if settings.host not in STATE.shown_by_hosts:
         result = _ask(steps, settings.host, {"state_dir": settings.state_dir, "modules": modules})
         if error_of(result):
             # The look reports the error.
@@ -64,23 +59,24 @@ def waits_for_hosts(steps: HostSteps, settings: HostSettings, variables: Variabl
     # The containers of Molecule stand in for real hosts, which it must not reach.
     if kept is not None and CONTAINER_GROUP not in variables.raw["groups"]:
         hosts += sorted(needed.difference(variables.raw["ansible_play_hosts_all"], kept))[:_MOST_BEYOND_LIMIT]
-    missing = [host for host in hosts if host in needed and host not in SHOWN_BY_HOSTS]
-    _AWAITED.add(settings.host, json.dumps(missing))
+    missing = [host for host in hosts if host in needed and host not in STATE.shown_by_hosts]
+    STATE.awaited_hosts.set(settings.host, missing)
     return bool(missing)
 
 
 def hosts_to_ask(batch: Collection[str]) -> list[str]:
     """Return the hosts for which some of a batch wait, unless they were asked."""
-    awaited = {host for waiting, text in _AWAITED.all().items() if waiting in batch for host in json.loads(text)}
-    hosts = sorted(host for host in awaited if host not in _ASKED)
+    awaited = {host for waiting, hosts in STATE.awaited_hosts.all().items() if waiting in batch for host in hosts}
+    hosts = sorted(host for host in awaited if host not in STATE.asked_hosts)
     for host in hosts:
-        _CHOSEN.add(host)
+        STATE.hosts_to_ask.add(host)
     return hosts
 
 
 def ask_other_host(steps: HostSteps, host: str) -> None:
     """Ask the host to which a task is delegated, if a look waits for it."""
-    if host in _CHOSEN and host not in _ASKED and (error := error_of(_ask(steps, host, {"modules": []}))):
+    is_due = host in STATE.hosts_to_ask and host not in STATE.asked_hosts
+    if is_due and (error := error_of(_ask(steps, host, {"modules": []}))):
         show_warning(f"{host}: its addresses cannot be read, so the other hosts may take it for a server outside the "
                      f"cluster: {error}")
 
@@ -118,8 +114,8 @@ def _has_first_rules(module: ModuleResult) -> bool:
 
 def _ask(steps: HostSteps, host: str, request: Mapping[str, Any]) -> dict[str, Any]:
     """Note what a host shows, and return the result of the command."""
-    _ASKED.add(host)
+    STATE.asked_hosts.add(host)
     result = steps.command(_INSIDE, {_INSIDE: request})
     if _INSIDE in result:
-        SHOWN_BY_HOSTS.add(host, json.dumps(plain(result[_INSIDE])))
+        STATE.shown_by_hosts.set(host, plain(result[_INSIDE]))
     return result

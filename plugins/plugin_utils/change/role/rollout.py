@@ -14,7 +14,7 @@ from typing import Any
 from ansible.errors import AnsibleError
 
 from ....module_utils.messages import printable
-from ...common.node.running_guards import RUNNING_GUARDS
+from ...common.command_state import STATE
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.output import show_report
 from ...common.report.values import first_of
@@ -207,7 +207,7 @@ def note_failure(record: HostRecord, title: str, failure: Mapping[str, Any]) -> 
     """Enter that a task of a batch has failed on a host. ``failure``: see ``failure_of_task``."""
     entries, failed = current_entries(), failure_of_task(failure)
     batch = JournalBatch(entries)
-    RUNNING_GUARDS.discard(record.host)
+    STATE.running_guards.discard(record.host)
     if batch.begun.name == batch_name(record.review, title) and record.host in batch.members:
         enter(failed, record.host)
     elif not stop_of(entries, record.host):

@@ -13,10 +13,9 @@ from typing import Any
 
 from ansible import context
 
-from ...common.node.membership import WITHOUT_NODE
+from ...common.command_state import STATE
 from ...common.node.role_task import take_notes
 from ...common.report.output import print_report, show_report
-from ...common.run_store import HostNotes
 from ...common.runtime.awx import passes_on_statistics
 from ...common.runtime.failed_exit import exit_with_error
 from ...common.runtime.running_playbook import RunState, add_last_statistics
@@ -39,8 +38,6 @@ from .uses import RecordedUse, UseReview, review_uses
 
 #: Ansible imports this file in its main process. At the end of the run, the stack no longer has this state.
 RUN = RunState()
-#: The hosts on which a check enforces a plan, and so makes none.
-PINNED_CHECK = HostNotes("pinned-check")
 
 
 def end_use(store: ReviewStore, use: ReviewedUse, waits: bool, unreached: Sequence[str] = ()) -> None:
@@ -54,7 +51,7 @@ def end_use(store: ReviewStore, use: ReviewedUse, waits: bool, unreached: Sequen
         return
     # In a real run, the hosts of earlier parts may have been written.
     [review] = review_uses([RecordedUse(use, read_records(use.name, hosts))], unreached,
-                           machines=noted_machines(), without_node=WITHOUT_NODE.all())
+                           machines=noted_machines(), without_node=STATE.without_node.all())
     saved: tuple[list[str], str] = [], ""
     if use.own_name:
         saved = _save_as(review, use.report_folder, [use.own_name])
@@ -112,7 +109,7 @@ def add_failed_hosts(use: ReviewedUse, hosts: Iterable[str]) -> None:
 
 def _of_command(store: ReviewStore, unreached: Sequence[str] = ()) -> list[UseReview]:
     return review_uses([RecordedUse(use, read_records(use.name, use.hosts)) for use in store.parts], unreached,
-                       machines=noted_machines(), without_node=WITHOUT_NODE.all())
+                       machines=noted_machines(), without_node=STATE.without_node.all())
 
 
 def _show_command(store: ReviewStore, unreached: Sequence[str] = ()) -> None:
@@ -174,7 +171,7 @@ def _last_statistics() -> dict[str, Any]:
     """Return the plan of a review, and the result of a write. A check that is pinned keeps the plan that it has got."""
     is_check = bool(context.CLIARGS.get("check"))
     has_own_plan = any(use.own_name for use in ReviewStore.read().uses)
-    makes_plan = has_own_plan or (is_check and not PINNED_CHECK.all())
+    makes_plan = has_own_plan or (is_check and not STATE.pinned_checks.all())
     if has_own_plan or (makes_plan and passes_on_statistics()):
         finish_earlier_uses(is_cut_short=bool(RUN.failed_hosts()))
     return {**(review_statistics() if makes_plan else {}), **({} if is_check else result_statistics(RUN))}

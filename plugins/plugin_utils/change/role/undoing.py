@@ -9,16 +9,15 @@ and concerns all nodes at once.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.state_dir import DEFAULT_PATH
+from ...common.command_state import STATE
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.repeats import alike_on_all_nodes
 from ...common.report.results import error_of
-from ...common.run_store import HostNotes
 from ...common.runtime.private_names import task_of
 from ...common.runtime.task_result import shown_as_skipped
 from ...common.runtime.time_limit import NodeTimeout
@@ -47,9 +46,6 @@ from .entry import HostEntry
 from .play_hosts import with_other_hosts
 from .request import RoleRequest
 
-#: As JSON: the answer of each node about its runs, and then its ``Choice``.
-_RUNS = HostNotes("runs-of-nodes")
-
 
 class Undo:
     """The task of one host. Each method returns its result."""
@@ -66,7 +62,7 @@ class Undo:
             return {"failed": True, "msg": error}
         enter_guard_result(self._host, options.values, result, self._is_check)
         enter(RunsRead(plain(result["undoable"])), self._host)
-        _RUNS.add(self._host, json.dumps(plain(result)))
+        STATE.runs_of_nodes.set(self._host, plain(result))
         return self._steps.with_ansible_fields({})
 
     def select(self) -> dict[str, Any]:
@@ -74,7 +70,8 @@ class Undo:
         value = self._variables.get
         hosts, read = set(value("ansible_play_hosts_all")), list(map(str, value("ansible_play_hosts")))
         left_out = set(value("groups")["all"]) - hosts if value("ansible_limit") else set()
-        fleet = FleetRuns({host: json.loads(_RUNS.get(host)) for host in read})
+        runs = STATE.runs_of_nodes.all()
+        fleet = FleetRuns({host: runs[host] for host in read})
         try:
             choices, notes = select_run(fleet, resolve(self._variables, "nodenet_rollback_run"),
                                         controller_directory(self._variables),
@@ -85,14 +82,14 @@ class Undo:
             return {"failed": True, "msg": error.lines}
         enter(Noted(notes))
         for host, choice in choices.items():
-            _RUNS.add(host, json.dumps(choice))
+            STATE.rollback_choices.set(host, choice)
             enter(StepSent("rollback") if choice.undo else Done(Outcome(outcomes.UNCHANGED, choice.details)), host)
         save_running_result()
         return {"undoes": any(choice.undo for choice in choices.values()) and not self._is_check}
 
     def write(self) -> dict[str, Any]:
         """Undo the chosen run. A node with dead endpoints still tries its connections, so it fails only later."""
-        choice, node = Choice(*json.loads(_RUNS.get(self._host))), self._node()
+        choice, node = Choice(*STATE.rollback_choices.get(self._host) or ()), self._node()
         if not choice.undo:
             return shown_as_skipped()
         arguments = {"run_id": choice.run_id or None, "undo_confirmed": True, "takeover": node.settings.takeover}

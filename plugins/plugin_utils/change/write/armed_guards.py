@@ -16,9 +16,8 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ...common.node.running_guards import RUNNING_GUARDS
+from ...common.command_state import STATE
 from ...common.report.host_ranges import compact_hosts
-from ...common.runtime.python import USED_PYTHON
 from ...common.runtime.transfer import remote_state_dir
 from ..journal.entries import enter
 from ..journal.records import ArmingFailed, GuardArmed, GuardEnded, RolledBackAlone
@@ -48,7 +47,7 @@ def enter_guard_result(host: str, arguments: Mapping[str, Any], result: Mapping[
         note_guard(host, guard)
     elif not (result.get("failed") or check_mode):
         enter(GuardEnded(run_id), host)
-        RUNNING_GUARDS.discard(host)
+        STATE.running_guards.discard(host)
 
 
 def user_and_host() -> str:
@@ -68,7 +67,7 @@ def note_guard(host: str, guard: Mapping[str, Any]) -> None:
 def own_guards(result: CommandResult) -> list[SavedGuard]:
     """Return the guards that the command has armed or seen, and that have not ended."""
     return [SavedGuard(host, run_id, guard.deadline or None, guard.controller, guard.state_dir or None,
-                       USED_PYTHON.get(host) or None)
+                       STATE.used_python.get(host))
             for host, progress in result.hosts.items() for run_id, guard in progress.guards.items()]
 
 

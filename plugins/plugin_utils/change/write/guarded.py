@@ -14,12 +14,12 @@ from ansible.errors import AnsibleError
 from ....module_utils.agent.commit_confirm.runs import RULES
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.expectations.trials.records import TrialPhase
+from ...common.command_state import STATE
 from ...common.node.agent import agent_arguments
 from ...common.node.running_guards import note_guard
 from ...common.report.groups import only_stores
 from ...common.report.output import show
 from ...common.runtime.private_names import connection_of, hide_source, task_of
-from ...common.runtime.time_limit import TIMED_OUT
 from ..journal import records
 from ..journal.entries import JournalStep, current_entries, enter
 from ..journal.permission import JournalBatch, why_not
@@ -113,7 +113,7 @@ class BatchNode:
         error = try_connections(self._modules, sender, _PHASES[step])
         if sender not in running_batch().members:
             # A sender that has hung still gets its own turn.
-            TIMED_OUT.discard(sender)
+            STATE.timed_out.discard(sender)
         elif error and step in _UNTRIED:
             enter(records.StepFailed(f"{_UNTRIED[step]}: {error}"), sender)
             return {"failed": True, "msg": f"{_UNTRIED[step]}: {error}"}

@@ -14,8 +14,9 @@ from typing import Any
 from ansible.errors import AnsibleError
 
 from ....module_utils.stored.format import StateError
+from ...common.command_state import STATE
 from ...common.files import REPORTS
-from ...common.run_store import HostNotes, once_per_run
+from ...common.run_store import once_per_run
 from ...common.terminal import show_warning
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import Variables
@@ -24,8 +25,6 @@ from ..journal.records import RunNamed
 from ..journal.result import ROLE, ROLLBACK
 from .run_ids import new_run_id
 from .saved.log import UNKNOWN_COMMAND, LoggedCommand, edited_log, has_log
-
-_EARLY = HostNotes("early-entry")
 
 
 def controller_directory(variables: Variables) -> str:
@@ -96,12 +95,12 @@ def enter_failure(folder: str, command: str) -> None:
 
 def note_early_entry() -> None:
     """Note that the running command has entered itself before its first task."""
-    _EARLY.add("")
+    STATE.has_early_entry.set(True)
 
 
 def enter_success(folder: str) -> None:
     """Note that the next command is unknown, if this one could have failed without an entry, as behind an include."""
-    if "" not in _EARLY:
+    if not STATE.has_early_entry.get():
         with suppress(OSError, StateError), edited_log(folder) as log:
             log.commands.append(UNKNOWN_COMMAND)
 

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.commands.module_exit import WARNINGS
+from ...common.command_state import STATE
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
 from ...common.runtime.task_result import masked
-from ...common.runtime.time_limit import TIMED_OUT
 from ..journal.entries import enter
 from ..journal.records import StepFailed, UndoCause, UndoEnded, UndoSent
 from ..look.host_steps import GUARD
@@ -59,7 +59,7 @@ def _roll_back(modules: NodeModules, arguments: Mapping[str, Any], cause: str) -
     result = write.results.get(GUARD, write.failure)
     # Dead endpoints are no reason to count the rules of the run as present.
     error = "" if "restored" in result else error_of(result)
-    enter(UndoEnded(error, bool(result.get("is_confirmed")), modules.host in TIMED_OUT,
+    enter(UndoEnded(error, bool(result.get("is_confirmed")), modules.host in STATE.timed_out,
                     result.get("not_restored") or (), bool(result.get("rules_left")), result.get("reason") or ""),
           modules.host)
     return {"changed": bool(result.get("changed")), "diff": result.get("diff", []),
@@ -75,7 +75,7 @@ def roll_back_run(modules: NodeModules, arguments: Mapping[str, Any], cause: str
 
 def _delay_of_batch(host: str) -> str:
     """Return what to add to the error of a host whose guard has kept running while other hosts did not answer."""
-    silent = TIMED_OUT.all()
+    silent = STATE.timed_out.all()
     if not silent or host in silent:
         return ""
     return f". Its guard kept running while the batch waited for {compact_hosts(list(silent))}"

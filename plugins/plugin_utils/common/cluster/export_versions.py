@@ -14,27 +14,25 @@ from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.versions import STAMPED, Versions, pack, unpack, versions_of
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import SNAPSHOT_VERSIONS
+from ..command_state import STATE
 from ..files import sha256_in_name, write_private
-from ..run_store import HostNotes
-
-_VERSIONS, _STAMPS = HostNotes("object-versions"), HostNotes("stamps")
 
 
 def note_versions(sha256: str, source: str, items: Sequence[Any]) -> None:
     """Keep the versions of unreduced objects, or those beside ``source`` if that is the path of a snapshot."""
     versions = _read(versions_path(source)) if sha256_in_name(source) else versions_of(items)
-    _VERSIONS.add(sha256, pack(versions))
-    _STAMPS.add(sha256, pack(versions, STAMPED))
+    STATE.object_versions.set(sha256, pack(versions))
+    STATE.object_stamps.set(sha256, pack(versions, STAMPED))
 
 
 def noted_versions(sha256: str) -> Versions:
     """Return the versions of all objects in a cluster file."""
-    return unpack(_VERSIONS.get(sha256))
+    return unpack(STATE.object_versions.get(sha256) or "")
 
 
 def noted_stamp(sha256: str) -> str:
     """Return the option ``cluster_versions`` for a cluster file; empty if its objects had no versions."""
-    return _STAMPS.get(sha256)
+    return STATE.object_stamps.get(sha256) or ""
 
 
 def save_versions(snapshot: str, sha256: str) -> None:
@@ -42,7 +40,8 @@ def save_versions(snapshot: str, sha256: str) -> None:
     path = versions_path(snapshot)
     if _read(path) == noted_versions(sha256):
         return
-    write_private(str(path), json.dumps(SNAPSHOT_VERSIONS.stamp({"objects": _VERSIONS.get(sha256)})).encode())
+    content = SNAPSHOT_VERSIONS.stamp({"objects": STATE.object_versions.get(sha256) or ""})
+    write_private(str(path), json.dumps(content).encode())
 
 
 def versions_path(snapshot: str) -> Path:

@@ -5,19 +5,16 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.node_addresses import NodeAddresses
-from ..run_store import HostNotes, once_per_run
+from ..command_state import STATE
+from ..run_store import once_per_run
 from ..variables.settings import Variables
 from .file import load_items, no_garbage_collection
-
-#: The result of the command ``identity``, for the hosts that the inventory alone does not identify.
-IDENTITIES = HostNotes("identities")
 
 
 class InventoryHost(NamedTuple):
@@ -116,8 +113,8 @@ def node_candidates(cluster_file: str, node_name: object, variables: Variables, 
     address = str(variables.get("ansible_host") or "")
     named = InventoryHost(host, address, (variables.raw.get("groups") or {}).get("all", ()))
     candidates = index.candidates(named)
-    if not candidates and is_own_host and (identity := IDENTITIES.get(host)):
-        return index.of_machine(named, *json.loads(identity))
+    if not candidates and is_own_host and (identity := STATE.identities.get(host)):
+        return index.of_machine(named, *identity)
     return candidates
 
 

@@ -5,22 +5,19 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ....module_utils.cluster.kept_fields import SERVICE_LABEL
 from ....module_utils.cluster.lenient import namespace_of, value_at
-from ..run_store import HostNotes
-
-_DESELECTED = HostNotes("listed-services")
+from ..command_state import STATE
 
 
 def note_listing(sha256: str, listed: Sequence[Any], selected: Sequence[Any]) -> None:
     """Note such a snapshot, with the Services of which ``select`` has left out an object."""
     kept = set(map(id, selected))
-    _DESELECTED.add(sha256, json.dumps(sorted({_service_of(item) for item in listed if id(item) not in kept
-                                               and item["kind"] in ("Service", "EndpointSlice")})))
+    STATE.deselected_services.set(sha256, sorted({_service_of(item) for item in listed if id(item) not in kept
+                                                  and item["kind"] in ("Service", "EndpointSlice")}))
 
 
 def _service_of(item: Mapping[str, Any]) -> str:
@@ -30,5 +27,5 @@ def _service_of(item: Mapping[str, Any]) -> str:
 
 def unlisted_services(sha256: str, missing: Iterable[str]) -> list[str]:
     """Return those of the Services that a snapshot lacks which the API has shown not to exist."""
-    text = _DESELECTED.get(sha256)
-    return sorted({*missing}.difference(json.loads(text))) if text else []
+    deselected = STATE.deselected_services.get(sha256)
+    return [] if deselected is None else sorted({*missing}.difference(deselected))

@@ -12,11 +12,8 @@ from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.pods.cluster_pods import ClusterPods
 from ....module_utils.stored.format import NewerFormatError, StateError
 from ....module_utils.stored.formats import CLUSTER_PODS
+from ..command_state import STATE
 from ..files import sha256_in_name, write_private
-from ..run_store import HostNotes
-
-#: The cluster files that this run has read, by their checksums.
-_FILES = HostNotes("files-by-checksum")
 
 
 def index_path(cluster_file: str) -> Path:
@@ -47,10 +44,10 @@ def saved_cluster_pods(cluster_file: str) -> ClusterPods:
 
 def note_cluster_file(sha256: str, cluster_file: str) -> None:
     """Let later tasks of this run find the pods of a cluster file by its checksum."""
-    _FILES.add(sha256, cluster_file)
+    STATE.files_by_checksum.set(sha256, cluster_file)
 
 
 def noted_cluster_pods(sha256: str) -> ClusterPods:
     """Return the pods of the cluster file with a checksum. They are unknown if this run has not read it."""
-    cluster_file = _FILES.get(sha256)
+    cluster_file = STATE.files_by_checksum.get(sha256)
     return saved_cluster_pods(cluster_file) if cluster_file else ClusterPods()

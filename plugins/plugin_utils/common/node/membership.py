@@ -10,15 +10,14 @@ out all its hosts.
 from __future__ import annotations
 
 import atexit
-import json
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
-from ..cluster.host_nodes import IDENTITIES, is_decision, node_candidates, node_index
+from ..cluster.host_nodes import is_decision, node_candidates, node_index
+from ..command_state import STATE
 from ..report.host_ranges import compact_hosts
 from ..report.results import error_of
-from ..run_store import HostNotes
 from ..runtime.failed_exit import exit_with_error
 from ..runtime.private_names import remove_sent_files, task_of
 from ..runtime.python import run_on_node
@@ -27,9 +26,6 @@ from .rule_request import module_cluster
 
 NO_NODE = ("not a Node of the cluster, so it gets nothing. If it has not joined yet, or has another name there, set "
            "its node_name to that name. If it has left the cluster, clean it with metal.nodenet.remove")
-#: The hosts that were left out, and a note without a host that exists if one was not.
-WITHOUT_NODE = HostNotes("without-node")
-_HAS_NODE = HostNotes("has-node")
 
 
 def find_candidates(action: Any, variables: Variables, cluster_file: str, node_name: object) -> list[str]:
@@ -38,7 +34,7 @@ def find_candidates(action: Any, variables: Variables, cluster_file: str, node_n
     Raises ``AnsibleError`` and ``ClusterFileError``.
     """
     host, candidates = str(variables.raw["inventory_hostname"]), node_candidates(cluster_file, node_name, variables)
-    if candidates or host in IDENTITIES or is_decision(node_name, host) or not node_index(cluster_file).names:
+    if candidates or host in STATE.identities or is_decision(node_name, host) or not node_index(cluster_file).names:
         return candidates
     try:
         answer = run_on_node(action, "metal.nodenet.identity", {}, variables.raw)
@@ -46,7 +42,7 @@ def find_candidates(action: Any, variables: Variables, cluster_file: str, node_n
         remove_sent_files(action)
     if answer.get("failed"):
         raise AnsibleActionFail(error_of(answer))
-    IDENTITIES.add(host, json.dumps([answer["hostname"], answer["addresses"]]))
+    STATE.identities.set(host, [answer["hostname"], answer["addresses"]])
     return node_candidates(cluster_file, node_name, variables)
 
 
@@ -64,16 +60,16 @@ def lacks_node(action: Any, variables: Variables, options: Options) -> bool:
 def note_host(host: str, is_left_out: bool) -> None:
     """Note the decision, for the summary and for the end of the command."""
     if is_left_out:
-        WITHOUT_NODE.add(host)
+        STATE.without_node.add(host)
         return
-    WITHOUT_NODE.discard(host)
-    if "" not in _HAS_NODE:
-        _HAS_NODE.add("")
+    STATE.without_node.discard(host)
+    if not STATE.has_node.get():
+        STATE.has_node.set(True)
 
 
 @atexit.register
 def fail_without_nodes() -> None:
     """No task can decide this, because a later batch or play may have a Node. Tasks run no functions at their exit."""
-    if (hosts := WITHOUT_NODE.all()) and "" not in _HAS_NODE:
+    if (hosts := STATE.without_node.all()) and not STATE.has_node.get():
         exit_with_error(f"No host of this run is a Node of the cluster: {compact_hosts(sorted(hosts))}. Check that the "
                         "inventory and the export belong to the same cluster, or set node_name")

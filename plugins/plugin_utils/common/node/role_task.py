@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import Any
 
@@ -15,11 +14,9 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
 from ..arguments import given_options
+from ..command_state import STATE
 from ..report.host_ranges import compact_hosts
-from ..run_store import HostNotes
 from ..variables.option_variables import replacing_options
-
-_NOTES = HostNotes("step-notes")
 
 
 def checked_arguments(arguments: Mapping[str, Any], spec: dict[str, Any], prefix: str) -> dict[str, Any]:
@@ -40,17 +37,17 @@ def checked_arguments(arguments: Mapping[str, Any], spec: dict[str, Any], prefix
 def warnings_of(result: Mapping[str, Any], host: str) -> list[Any]:
     """Return the warnings of a step, with the name of its host. Collect its notes for :func:`take_notes`."""
     if notes := result.get("notes"):
-        _NOTES.add(host, json.dumps(list(dict.fromkeys([*json.loads(_NOTES.get(host) or "[]"), *notes]))))
+        STATE.step_notes.set(host, list(dict.fromkeys([*(STATE.step_notes.get(host) or ()), *notes])))
     return [*(result.get("warnings") or ()), *(printable(f"{host}: {text}") for text in result.get(WARNINGS) or ())]
 
 
 def take_notes() -> list[str]:
     """Return one line for each note that has been collected, with its hosts, and forget them."""
     by_form: dict[str, dict[str, str]] = {}
-    for host, notes in sorted(_NOTES.all().items()):
-        for note in json.loads(notes):
+    for host, notes in STATE.step_notes.all().items():
+        for note in notes:
             by_form.setdefault(note.replace(host, "\0"), {})[host] = note
-    _NOTES.clear()
+    STATE.step_notes.clear()
     lines = []
     for form, by_host in by_form.items():
         text = form.replace("\0", "HOST") if len({*by_host.values()}) > 1 else next(iter(by_host.values()))

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
@@ -18,14 +17,13 @@ from ....module_utils.agent.own_entries import has_filter
 from ....module_utils.cluster.lenient import value_at
 from ..cluster.host_nodes import InventoryHost, is_named, node_index
 from ..cluster.saved_pods import saved_cluster_pods
-from ..run_store import HostNotes, once_per_run
+from ..command_state import STATE
+from ..run_store import once_per_run
 from ..runtime.private_names import play_id
 from ..selection.host_pattern import hosts_beyond_limit
 from ..variables.settings import Variables
 
 OPTION = "run_addresses"
-#: The result of ``shown_by_host`` as JSON, for each host that this command has read.
-SHOWN_BY_HOSTS = HostNotes("shown-by-hosts")
 #: A sample of this size shows a missing network as well as all pods of a large cluster.
 _MOST_PODS = 256
 
@@ -59,7 +57,7 @@ def node_hosts(options: Mapping[str, Any], cluster_file: str, task: Any, variabl
 def hosts_option(hosts: Sequence[str], task: Any, variables: Variables) -> dict[str, Any]:
     """Return the keys ``hosts``, ``unread`` and ``inventory`` for the result of :func:`node_hosts`."""
     listed, chosen = _hosts_with_addresses(task, variables), set(hosts)
-    shown = {host: json.loads(text) for host, text in sorted(SHOWN_BY_HOSTS.all().items()) if host in chosen}
+    shown = {host: addresses for host, addresses in STATE.shown_by_hosts.all().items() if host in chosen}
     return {"hosts": shown, "unread": {host: listed[host] for host in hosts if host not in shown},
             "inventory": sorted(set(map(str, variables.raw["groups"]["all"])).difference(listed))}
 

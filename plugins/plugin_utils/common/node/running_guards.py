@@ -11,15 +11,12 @@ from __future__ import annotations
 import time
 from collections.abc import Container
 
-from ..run_store import HostNotes
-
-#: Start and length of the guard of each host that has written its rules, and has neither failed nor been confirmed.
-RUNNING_GUARDS = HostNotes("running-guards")
+from ..command_state import STATE
 
 
 def note_guard(host: str, start: float, seconds: float) -> None:
     """Note that a host now waits for its confirmation. ``start``: a value of ``time.monotonic``."""
-    RUNNING_GUARDS.add(host, f"{start} {seconds}")
+    STATE.running_guards.set(host, [start, seconds])
 
 
 class Patience:
@@ -33,8 +30,7 @@ class Patience:
     def first_end(self, busy_hosts: Container[str]) -> tuple[float, str]:
         """Return when the first host gives up, and its name. A host that runs a command itself does not wait."""
         now, ends = time.monotonic(), {}
-        for host, note in RUNNING_GUARDS.all().items():
-            start, seconds = map(float, note.split())
+        for host, (start, seconds) in STATE.running_guards.all().items():
             # A short command is not to blame if the batch as a whole is too slow for its guards.
             end = self._ends.get(host) or max((now + start + seconds) / 2, self._start + seconds / 4)
             if host not in busy_hosts and end < start + seconds:

@@ -16,14 +16,12 @@ from ansible.utils.color import stringc
 from ansible.utils.display import Display
 
 from ....module_utils.messages import printable
-from ..run_store import HostNotes
+from ..command_state import STATE
 from ..runtime.awx import is_under_runner
 from ..runtime.private_names import display_lock
 from ..runtime.task_result import masked
 from ..scenario_log import add_to_scenario_log
 
-#: The report that ``playbooks/callback_plugins/nodenet_report.py`` will print. Ansible may mask the keys of a result.
-_WAITING_REPORT = HostNotes("waiting-report")
 #: Whether that plugin has been loaded. It is loaded before Ansible forks the processes that run the tasks.
 printed_at_end = False
 #: The stdout callbacks that print text for people. The output of any other may be parsed, such as JSON.
@@ -116,16 +114,16 @@ def print_report(lines: list[str], red: Container[str] = ()) -> None:
     ``red``: the lines that get the colour of errors, if Ansible uses colours.
     """
     if printed_at_end:
-        _WAITING_REPORT.add("", _report_text(lines, red))
+        STATE.waiting_report.set(_report_text(lines, red))
     else:
         show_report(lines, red)
 
 
 def take_report() -> str:
     """Return the text that ``print_report`` has left for the callback plugin since the last call; empty if none."""
-    text = _WAITING_REPORT.get("")
+    text = STATE.waiting_report.get() or ""
     if text:
-        _WAITING_REPORT.discard("")
+        STATE.waiting_report.clear()
     return text
 
 

@@ -12,13 +12,11 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
+from ..command_state import STATE
 from ..files import write_private
-from ..run_store import HostNotes
 from ..variables.settings import Variables
 from .results import results_folder
 
-#: The hosts whose results are complete.
-FINISHED = HostNotes("finished")
 _FILE = "nodenet-pending-report.json"
 
 
@@ -27,7 +25,7 @@ def note_pending(arguments: Mapping[str, Any], variables: Variables, can_connect
 
     ``arguments``: those of ``plan_report`` at first. ``can_connect``: the playbook supports ``nodenet_connect``.
     """
-    FINISHED.clear()
+    STATE.finished.clear()
     pending = {**arguments, "begin": False, "results_dir": variables.get("nodenet_results_dir")}
     for option in ("ignore", "fail_on"):
         if (value := variables.read(f"nodenet_{option}")) is not None:

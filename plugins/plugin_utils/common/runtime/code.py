@@ -10,8 +10,8 @@ from typing import Any
 
 from ....module_utils.code_archive import MAY_STAY, NEEDS_ARCHIVE, REQUEST, RESIDENT
 from ....module_utils.kept_code import DELETE, KEEP, LEAVE
+from ..command_state import STATE
 from ..node.agent_archive import archive_as_text, archive_sha256
-from ..run_store import HostNotes
 
 OUR_MODULES = "metal.nodenet."
 _RUN_CODE, _ASK_RESIDENT = OUR_MODULES + "_run_code", OUR_MODULES + "_ask_resident"
@@ -26,8 +26,6 @@ _REMOVERS = ("node_agent", "persist_rules", "prepare_node")
 _OF_WRITE = ("steps", "trials")
 #: The key of a result of ``_ask_resident`` if nothing has run, and its value if no later request would run either.
 _NOT_BEGUN, _REFUSED = "nodenet_not_begun", "refused"
-#: The socket of the resident process of each host, or ``_REFUSED``.
-_RESIDENTS = HostNotes("residents")
 
 
 def run_from_archive(action: Any, module: str, arguments: Mapping[str, Any],
@@ -50,7 +48,7 @@ def run_from_archive(action: Any, module: str, arguments: Mapping[str, Any],
     if request["kept"] == LEAVE or is_job:
         return run(_RUN_CODE, arguments, archive=archive_as_text())
     host = str(action._task.delegate_to or (variables or {}).get("inventory_hostname", ""))
-    path = _RESIDENTS.get(host)
+    path = STATE.residents.get(host)
     if module not in _OF_WRITE or request["kept"] != KEEP or path == _REFUSED:
         return start(arguments)
     if path:
@@ -59,12 +57,12 @@ def run_from_archive(action: Any, module: str, arguments: Mapping[str, Any],
         if _NOT_BEGUN not in result:
             return result
         if result[_NOT_BEGUN] == _REFUSED:
-            _RESIDENTS.add(host, _REFUSED)
+            STATE.residents.set(host, _REFUSED)
             return start(arguments)
-        _RESIDENTS.discard(host)
+        STATE.residents.discard(host)
     result = start({**arguments, MAY_STAY: not action._task.check_mode})
     if RESIDENT in result:
-        _RESIDENTS.add(host, str(result.pop(RESIDENT)))
+        STATE.residents.set(host, str(result.pop(RESIDENT)))
     return result
 
 

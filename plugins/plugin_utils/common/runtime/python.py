@@ -11,14 +11,12 @@ from typing import Any
 from ansible.errors import AnsibleError
 
 from ....module_utils.commands.module_exit import WARNINGS
-from ..run_store import HostNotes
+from ..command_state import STATE
 from .code import OUR_MODULES, run_from_archive
 from .interpreters import NEEDED, Interpreters, read_interpreters, search_command
 
 #: The key of a result with the path of the newer Python, if the module has needed one.
 NEWER_PYTHON = "nodenet_newer_python"
-#: The command with which Ansible has last started Python for a module of the collection, by host.
-USED_PYTHON = HostNotes("used-python")
 #: Each of these keys of a result proves that the module has started. Newer versions of Ansible lack the first.
 _OF_STARTED = ("invocation", WARNINGS)
 
@@ -58,8 +56,8 @@ def _used_python(action: Any) -> str:
 
 def _note_python(action: Any, variables: Mapping[str, Any]) -> None:
     host, command = str(action._task.delegate_to or variables.get("inventory_hostname", "")), _used_python(action)
-    if command and USED_PYTHON.get(host) != command:
-        USED_PYTHON.add(host, command)
+    if command and STATE.used_python.get(host) != command:
+        STATE.used_python.set(host, command)
 
 
 def _search(action: Any, command: str) -> Interpreters | None:

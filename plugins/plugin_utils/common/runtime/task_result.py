@@ -5,20 +5,18 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from ansible.release import __version__ as ansible_version
 
-from ..run_store import HostNotes
+from ..command_state import STATE
 
 _VERSION = tuple(int(part) for part in ansible_version.split(".")[:2])
 #: Since this version, callbacks get results in which each value of a vault is masked, also inside names and paths.
 _MASKS_SECRETS = (2, 22)
 #: Since this version, an action that returns ``skipped`` is deprecated.
 _DEPRECATES_SKIPPED = (2, 23)
-_UNMASKED = HostNotes("unmasked-results")
 
 
 def shown_as_skipped(is_skipped: bool = True) -> dict[str, Any]:
@@ -31,7 +29,7 @@ def shown_as_skipped(is_skipped: bool = True) -> dict[str, Any]:
 def keep_unmasked(task: Any, host: str, content: Mapping[str, Any]) -> None:
     """Store the result of a task for ``TaskResult.take_unmasked``."""
     if _VERSION >= _MASKS_SECRETS:
-        _UNMASKED.add(f"{task._uuid} {host}", json.dumps(content, default=str))
+        STATE.unmasked_results.set(f"{task._uuid} {host}", content)
 
 
 def masked(text: str) -> str:
@@ -61,8 +59,8 @@ class TaskResult(NamedTuple):
     def take_unmasked(self) -> Mapping[str, Any]:
         """Return the content as the task has returned it, if it has called ``keep_unmasked``. This works only once."""
         key = f"{self.task._uuid} {self.host}"
-        text = _UNMASKED.get(key) if _VERSION >= _MASKS_SECRETS else ""
-        if not text:
+        content = STATE.unmasked_results.get(key) if _VERSION >= _MASKS_SECRETS else None
+        if content is None:
             return dict(self.content)
-        _UNMASKED.discard(key)
-        return dict(json.loads(text))
+        STATE.unmasked_results.discard(key)
+        return content

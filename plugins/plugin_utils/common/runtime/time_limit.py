@@ -21,8 +21,8 @@ from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail
 
-from ..node.running_guards import RUNNING_GUARDS, Patience
-from ..run_store import HostNotes
+from ..command_state import STATE
+from ..node.running_guards import Patience
 from ..terminal import show_warning
 from ..variables.resolver import given_value
 from ..variables.settings import Variables
@@ -43,10 +43,6 @@ _SLOW = 5
 #: SIGALRM belongs to the keyword ``timeout``, which tasks of the user may have.
 _SIGNAL = signal.SIGUSR1
 
-#: The message of each host that has exceeded its limit in this play.
-TIMED_OUT = HostNotes("timed-out")
-#: The hosts whose task waits long for a command at this moment, each with the host on which the command runs.
-WAITING = HostNotes("waiting")
 
 
 class _Expired(BaseException):
@@ -79,7 +75,7 @@ def limit_connection(action: Any, variables: Variables) -> None:
     def read_timeout() -> NodeTimeout:
         services = (variables.raw.get("fleet_snapshot") or {}).get("services") or 0
         return getattr(action._connection, _OWN_TIMEOUT, None) or NodeTimeout.of(variables, int(services),
-                                                                                 bool(RUNNING_GUARDS.all()))
+                                                                                 bool(STATE.running_guards.all()))
 
     _limit(action, str(variables.raw["inventory_hostname"]), read_timeout)
 
@@ -136,7 +132,7 @@ class _TimeLimit:
             return method(*arguments, **options)
         # A probe of one node that hangs on the controller says nothing about the probes of others.
         key = self._host if self._target == self._host else f"{self._host} -> {self._target}"
-        message = TIMED_OUT.get(key)
+        message = STATE.timed_out.get(key)
         if not message:
             try:
                 with self._watched(self._timeout.seconds_for(self._task.action)):
@@ -145,7 +141,7 @@ class _TimeLimit:
                 kill_commands(os.getpid())
                 end_shared_ssh(self._connection)
             message = self._reason
-            TIMED_OUT.add(key, message)
+            STATE.timed_out.set(key, message)
             # Loops and no_log hide the message of a task.
             show_warning(f"{self._target}: {message}")
         # Otherwise Ansible tries to remove this directory, which replaces the result of the task by another error.
@@ -179,12 +175,12 @@ class _TimeLimit:
         start = time.monotonic()
         if ended.wait(min(_SLOW, seconds)):
             return
-        WAITING.add(self._host, self._target)
+        STATE.waiting.set(self._host, self._target)
         try:
             while True:
                 end, waiting_host = start + seconds, ""
                 if patience:
-                    end, waiting_host = min((end, ""), patience.first_end(WAITING.all()))
+                    end, waiting_host = min((end, ""), patience.first_end(STATE.waiting.all()))
                 if end <= time.monotonic():
                     break
                 if ended.wait(min(_SLOW, end - time.monotonic())):
@@ -192,7 +188,7 @@ class _TimeLimit:
             self._reason = _reason(round(end - start), waiting_host)
             signal.pthread_kill(thread, _SIGNAL)
         finally:
-            WAITING.discard(self._host)
+            STATE.waiting.discard(self._host)
 
     def _expire(self, _number: int, _frame: Any) -> None:
         if self._is_running:

@@ -21,12 +21,12 @@ from ....module_utils.finding import BROKEN, UNKNOWN
 from ....module_utils.reconcile.drift import format_age
 from ....module_utils.stored.formats import AUDIT_REPORT
 from ...common.cluster.sources import find_files
+from ...common.command_state import STATE
 from ...common.files import write_private
 from ...common.report.earlier_files import READINESS_REPORT, VERIFY_REPORT
 from ...common.report.groups import read_groups
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.output import print_report
-from ...common.report.pending import FINISHED
 from ...common.report.results import results_folder
 from ...common.report.write import about_report, page_line, write_junit, write_page
 from ..connect.findings import with_measurements
@@ -58,7 +58,8 @@ def report_audit(arguments: Mapping[str, Any], dest: Path | None, is_interrupted
     if arguments["readiness"]:
         return _report_readiness(read_readiness(results, hosts, errors), about_report(snapshot), dest)
     audit = with_cluster_findings(read_audit(results, hosts, errors, datetime.now(timezone.utc)), snapshot)
-    measured = dict.fromkeys(FINISHED.all(), not_measured("the playbook was interrupted")) if is_interrupted else {}
+    finished = STATE.finished.all() if is_interrupted else []
+    measured = dict.fromkeys(finished, not_measured("the playbook was interrupted"))
     if snapshot.get("survey"):
         measured = SurveyFiles(snapshot["survey"]).summaries()
     if measured:

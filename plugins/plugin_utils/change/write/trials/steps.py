@@ -28,8 +28,8 @@ from .....module_utils.expectations.trials.sending import first_trials, later_tr
 from .....module_utils.reconcile.outlook_fields import FLOATING_IPS, POOLS
 from .....module_utils.sender.source import Source
 from ....common.cluster.saved_pods import noted_cluster_pods
+from ....common.command_state import STATE
 from ....common.node.exported_pods import pool_networks_in
-from ....common.node.membership import WITHOUT_NODE
 from ....common.report.results import UNREACHABLE, error_of
 from ....common.runtime.private_names import remove_sent_files
 from ....common.runtime.python import run_on_node
@@ -130,7 +130,7 @@ def choose_senders(settings: HostSettings, remaining: Collection[str]) -> None:
     """
     writers = senders_of_batch()
     orders, request = [writer.order for writer in writers], writers[0].request
-    hosts = {*(writer.host for writer in writers), *WITHOUT_NODE.all()}
+    hosts = {*(writer.host for writer in writers), *STATE.without_node.all()}
     others = [other for other in settings.expectations.hosts
               if other.host in remaining and other.host not in hosts]
     senders = [SenderTrials(SenderKind.WITNESS, host, order, request=request)

@@ -74,6 +74,6 @@ def test_the_result_of_a_newer_release_stays(tmp_path: Path) -> None:
 
 def test_a_node_whose_answer_is_lost_gets_the_interpreter_that_ansible_has_used(
         monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(armed_guards, "USED_PYTHON", {"node1": SAVED["python"]})
+    monkeypatch.setattr(armed_guards.STATE, "used_python", {"node1": SAVED["python"]})
     result = result_of([JournalEntry(records.GuardArmed("run-1", state_dir=SAVED["state_dir"]), "node1")])
     assert CONSOLE in armed_guards.describe_guards(armed_guards.own_guards(result), result)
