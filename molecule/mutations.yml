@@ -494,13 +494,13 @@
   old: "takeover or has_taken_over,"
   new: "takeover or module in run.takeovers,"
 - what: "Journal: a later play writes after a stop"
-  tests: tests/unit/plugin_utils/change/journal/test_journal.py
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
   test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
   file: plugins/plugin_utils/change/journal/permission.py
   old: "if stop := stop_of(entries, host):"
   new: "if stop := {}:"
 - what: "Journal: a host is confirmed although another one of its batch has failed"
-  tests: tests/unit/plugin_utils/change/journal/test_journal.py
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
   test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
   file: plugins/plugin_utils/change/journal/permission.py
   old: "else other.is_checked)]"
