@@ -169,9 +169,8 @@ class _Reader:
         return result
 
     def _outcome(self, name: str, host: HostProgress, stop: records.Stopped | None) -> Outcome:
-        if outcome := host.of_last_turn(self._effect, self._is_interrupted):
-            return outcome
-        outcome, kept = self._of_steps(name, host, stop), host.kept()
+        outcome = host.of_last_turn(self._effect, self._is_interrupted) or self._of_steps(name, host, stop)
+        kept = host.kept()
         if outcome is None:
             return kept
         if outcome.result == outcomes.UNCHANGED and kept.result == outcomes.CHANGED:
