@@ -62,7 +62,7 @@ def _transaction(batch: JournalBatch) -> Iterator[Round]:
 
 def _way_back(batch: JournalBatch) -> Iterator[Round]:
     """Yield the rounds after a failure."""
-    yield Round(BatchStep.UNDO, batch.unconfirmed)
+    yield Round(BatchStep.UNDO, [host for host in batch.unconfirmed if not batch.members[host].is_taken_back])
     if any(member.may_be_armed and member.turn.has_trials for member in batch.members.values()):
         yield Round(BatchStep.TRY_AGAIN, batch.senders)
     yield Round(BatchStep.TAKE_BACK, [host for host in batch.members if batch.stranded_partners(host)])
