@@ -541,3 +541,63 @@
   file: plugins/plugin_utils/molecule/earlier.py
   old: "if not is_known(address, *names)]"
   new: "if False]"
+- what: A batch is confirmed before its trials
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "    if batch.has_trials:\n        yield Round(BatchStep.TRY_AFTER"
+  new: "    if False:\n        yield Round(BatchStep.TRY_AFTER"
+- what: A batch is written before its trials
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "        yield Round(BatchStep.TRY_BEFORE, batch.senders)\n"
+  new: ""
+- what: The trials after a write are not judged
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "        yield Round(BatchStep.ALLOW_CONFIRM, _CONTROLLER)\n"
+  new: ""
+- what: A batch is confirmed without its probes
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "if turn.has_probes])"
+  new: "if False])"
+- what: The old node of a floating IP is confirmed with the new one
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "batch.begun.confirmations or [list(turns)]"
+  new: "[list(turns)]"
+- what: Only the host that has failed is rolled back
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "for host in batch.unconfirmed if"
+  new: "for host in batch.failed_hosts if"
+- what: A confirmed node is not taken back for its floating IP
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "if batch.stranded_partners(host)]"
+  new: "if False]"
+- what: A stop of the command does not end the running batch
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_a_stop_of_the_command_takes_a_written_batch_back
+  file: plugins/plugin_utils/change/conductor/transaction.py
+  old: "bool(batch.failed_hosts or _stop_reason(entries, batch))\n"
+  new: "bool(batch.failed_hosts)\n"
+- what: A host that has left the play does not count as failed
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/journal/permission.py
+  old: "member.failure or host in missed"
+  new: "member.failure"
+- what: Only the first host of a task gets its round
+  tests: tests/unit/plugin_utils/change/conductor/test_batch_histories.py
+  test: test_each_history_keeps_the_rules_and_has_a_true_result_at_each_moment
+  file: plugins/plugin_utils/change/conductor/rounds.py
+  old: "and last.task == task:"
+  new: "and False:"

@@ -4,7 +4,7 @@
 """All histories of up to three commands in one directory: what its files say after each of them.
 
 Commands are also cancelled at each step, the disk fills up at each step, and the clock goes back. The model has the
-true state of two nodes. ``test_journal.py`` has all histories within one command.
+true state of two nodes. ``test_batch_histories.py`` has all histories within one command.
 """
 
 from __future__ import annotations
