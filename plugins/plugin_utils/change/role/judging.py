@@ -114,7 +114,8 @@ def _judge_writes(store: ReviewStore, use: ReviewedUse, records: list[HostRecord
     store.note_verdict(notes)
     approved = [record for record in records if not changes[record.host].error]
     if hosts.is_in_step:
-        plan_rollout(store, use, approved, changes, hosts.batch)
+        by_host = {record.host: record for record in approved}
+        plan_rollout(store, use, [by_host[host] for host in hosts.batch if host in by_host], changes)
     for record in approved:
         record.is_approved = True
         record.save()

@@ -8,7 +8,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -54,8 +54,8 @@ def _with_settings(records: Sequence[HostRecord]) -> dict[str, tuple[HostRecord,
 
 
 def plan_rollout(store: ReviewStore, use: ReviewedUse, records: Sequence[HostRecord],
-                 changes: Mapping[str, HostChanges], order: Sequence[str]) -> None:
-    """Give each approved host that has work its batch. The caller holds the lock."""
+                 changes: Mapping[str, HostChanges]) -> None:
+    """Give each approved host that has work its batch. ``records``: in the play's order. The caller has the lock."""
     approved = _with_settings(records)
     if not any(record.work or settings.is_removal for record, settings in approved.values()):
         return
@@ -66,7 +66,7 @@ def plan_rollout(store: ReviewStore, use: ReviewedUse, records: Sequence[HostRec
                if settings.window.has_guard and (record.changes_traffic or settings.window.has_current_endpoints)}
     if guarded and _is_blocked(use):
         return
-    waves = _assign_batches(store, use, writing, changes, [host for host in order if host in approved])
+    waves = _assign_batches(store, use, writing, changes, list(approved))
     use.run_id = _run_of(guarded, waves) if guarded else new_run_id()
 
 
@@ -78,22 +78,25 @@ def _assign_batches(store: ReviewStore, use: ReviewedUse, writing: _Hosts, chang
     ranked = {host: _with_built_in(changes[host], writing[host][0]) for host in hosts if host in changes}
     moves = store.verdict_notes.moves.values()
     batches = batches_of(hosts, ranked, moves, limits, use.written_batches)
+    use.batches = list(_planned(batches, writing, order, moves, limits.forks))
+    # A batch that tests no edit is no canary for the next batch of the play.
+    if any(ChangeKind.of(changes[host]) == ChangeKind.EDIT for host in hosts):
+        use.written_batches += len(batches)
+    return max(RunningBatch(batch, limits.forks).waves for batch in batches)
+
+
+def _planned(batches: Sequence[Sequence[str]], writing: _Hosts, order: Sequence[str], moves: Collection[Sequence[str]],
+             forks: int) -> Iterator[PlannedBatch]:
     has_senders = any(settings.expectations.entries and settings.window.tries_connections
                       for _record, settings in writing.values())
-    use.batches = []
     for position, batch in enumerate(batches):
         # Ansible runs includes in the order in which it first sees them, so the first host takes part in all.
         needs_order = position > 0 and len(batches) > 2 and order[0] not in batch
         helpers = [host for host in order if host not in batch][:_MOST_HELPERS if has_senders else int(needs_order)]
         windows = [writing[host][1].window for host in batch]
-        use.batches.append(PlannedBatch(
-            f"batch {position + 1} of {len(batches)}, {compact_hosts(batch)}", batch, helpers, is_canary=position == 0,
-            has_probes=any(window.probes or window.probe_tasks for window in windows),
-            has_moves=len(groups_of(batch, moves)) < len(batch), forks=limits.forks))
-    # A batch that tests no edit is no canary for the next batch of the play.
-    if any(ChangeKind.of(changes[host]) == ChangeKind.EDIT for host in hosts):
-        use.written_batches += len(batches)
-    return max(RunningBatch(batch, limits.forks).waves for batch in batches)
+        yield PlannedBatch(f"batch {position + 1} of {len(batches)}, {compact_hosts(batch)}", batch, helpers,
+                           is_canary=position == 0, forks=forks, has_moves=len(groups_of(batch, moves)) < len(batch),
+                           has_probes=any(window.probes or window.probe_tasks for window in windows))
 
 
 def _with_built_in(changes: HostChanges, record: HostRecord) -> HostChanges:
