@@ -5,15 +5,13 @@
 
 from __future__ import annotations
 
-import sys
-
 from ansible.release import __version__ as _found
 
-from .common.runtime.bytecode import BytecodeFinder
+from .common.runtime.bytecode import cache_bytecode
 
 if [int(part) for part in _found.split(".")[:2]] < [2, 18]:
     from ansible.errors import AnsibleError
 
     raise AnsibleError(f"metal.nodenet needs ansible-core 2.18 or newer, but this is ansible-core {_found}.")
 
-sys.meta_path.insert(0, BytecodeFinder())
+cache_bytecode()

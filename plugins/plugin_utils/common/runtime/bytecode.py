@@ -7,14 +7,23 @@ from __future__ import annotations
 
 import gc
 import os
+import sys
 from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import spec_from_file_location
 from types import CodeType, ModuleType
 
+from ansible.utils.collection_loader import AnsibleCollectionConfig
+
 from ..code_cache import cached_code
 
 _PLUGINS = __name__.partition("plugin_utils.")[0]
+
+
+def cache_bytecode() -> None:
+    """Put our finder right before that of Ansible. Without that one, Python's own cache works."""
+    if (of_ansible := AnsibleCollectionConfig.collection_finder) in sys.meta_path:
+        sys.meta_path.insert(sys.meta_path.index(of_ansible), BytecodeFinder())
 
 
 class BytecodeFinder:

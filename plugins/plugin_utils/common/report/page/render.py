@@ -42,12 +42,13 @@ class _Module(NamedTuple):
 
 
 class _CachingTemplates(FileSystemLoader):
-    def load(self, environment: Environment, name: str, names: MutableMapping[str, Any] | None = None) -> Template:
+    def load(self, environment: Environment, name: str,
+             globals: MutableMapping[str, Any] | None = None) -> Template:  # pylint: disable=redefined-builtin
         source, path, is_current = self.get_source(environment, name)
         # The code also depends on the options and filters of the environment.
         sources = [jinja2.__version__, source, *((_FOLDER / file).read_bytes() for file in ("render.py", "text.py"))]
         code = cached_code(name, path, ascii(sources).encode(), lambda: environment.compile(source, name, path))
-        return Template.from_code(environment, code, names or {}, is_current)
+        return Template.from_code(environment, code, globals or {}, is_current)
 
 
 def render_page(page: Page) -> str:
