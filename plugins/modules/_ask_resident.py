@@ -53,7 +53,9 @@ import socket
 import struct
 
 ARGUMENTS = r"""<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>"""
-_READY, _REFUSED, _GO = b"R", b"N", b"G"
+_READY = b"R"
+_REFUSED = b"N"
+_GO = b"G"
 #: Seconds to wait for the resident process before a command has begun.
 _SECONDS = 10
 
@@ -62,6 +64,9 @@ def main() -> None:
     """Let the resident process run the command, and end as it does. Otherwise say why nothing has run."""
     if sys.hexversion < 0x03090000:
         raise SystemExit(f"metal.nodenet needs Python 3.9 or newer, but {sys.executable} is {sys.version.split()[0]}")
+    # ansible-test runs this file without arguments.
+    if not ARGUMENTS.startswith("{"):
+        return
     arguments = json.loads(ARGUMENTS)
     if "nodenet_code" not in arguments:
         raise SystemExit("only the action plugins of metal.nodenet can use this module")
@@ -92,7 +97,8 @@ def _offer(server: socket.socket, arguments: dict[str, dict[str, str]]) -> bytes
 def _run(server: socket.socket, pid: int) -> int:
     """Let the command begin, and return its exit code. The controller limits its time, as that of any module."""
     # After Ctrl-C, a module undoes its write.
-    signal.signal(signal.SIGINT, lambda number, _frame: os.kill(pid, number))
+    if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
+        signal.signal(signal.SIGINT, lambda number, _frame: os.kill(pid, number))
     server.settimeout(None)
     server.sendall(_GO)
     exit_code = server.recv(32)

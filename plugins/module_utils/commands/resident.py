@@ -50,10 +50,12 @@ _CHECK_SECONDS, _CLIENT_SECONDS = 0.5, 10
 #: The work of a larger process costs more than its start, and its memory would be missed.
 _MOST_KILOBYTES = 200_000
 #: What a write needs besides the code of a look. It is imported while the controller judges.
+#: The processes of a guard keep no bytecode, so the last line compiles theirs.
 _CODE_OF_WRITE = ("commands.client_process", "commands.steps", "commands.trials", "commands.commit_guard",
                   "agent.commit_confirm.agent_check", "agent.commit_confirm.arming",
                   "agent.commit_confirm.old_settings", "agent.commit_confirm.trial_phase",
-                  "expectations.trials.clients", "expectations.trials.targets")
+                  "expectations.trials.clients", "expectations.trials.targets",
+                  "commands.cli", "agent.commit_confirm.self_check", "agent.commit_confirm.unattended")
 
 
 def stay() -> dict[str, str]:
@@ -107,6 +109,8 @@ def _answer(listener: socket.socket, client: socket.socket, archive: CodeArchive
 
     listener.close()
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+    # The client passes this signal on, unless it ignores it.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     client.settimeout(_CLIENT_SECONDS)
     if not (pid := root_peer(client)):
         client.sendall(REFUSED)
@@ -146,7 +150,7 @@ def _run(request: dict[str, Any], arguments: dict[str, Any]) -> int:
     try:
         import_module(f"{PACKAGE}.{request['entry']}").main()
     except SystemExit as end:
-        return 1 if end.code else 0
+        return int(bool(end.code))
     except BaseException:
         traceback.print_exc()
     return 1

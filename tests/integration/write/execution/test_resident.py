@@ -133,7 +133,7 @@ def test_client_and_fork_end_together_and_the_step_counts_as_begun(site, socket,
                                   "while [ -e /proc/$PPID/exe ]; do sleep 0.05; done\n")
     (tmp_path / "nft").chmod(0o755)
     with site.ask(site.arguments(9003, writes=True, socket=socket),
-                  ["env", f"PATH={tmp_path}:{os.environ['PATH']}"]) as client:
+                  ["env", "--default-signal=INT", f"PATH={tmp_path}:{os.environ['PATH']}"]) as client:
         wait_until(started.exists, "the fork runs nft")
         fork = int(started.read_text())
         assert fork != client.pid
