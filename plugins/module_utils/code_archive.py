@@ -13,10 +13,13 @@ import hashlib
 import io
 import marshal
 import sys
-import zipfile
 from functools import cached_property
 from importlib.machinery import ModuleSpec
 from types import ModuleType
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from zipfile import ZipFile
 
 PACKAGE = "nodenet"
 #: The argument of the module ``_run_code`` that says what to run. All others belong to that module.
@@ -35,9 +38,26 @@ class CodeArchive:
         self.data = data
         #: The marshalled code of each file that was compiled, by its path in the archive.
         self.bytecode: dict[str, bytes] = {}
-        self._files = zipfile.ZipFile(io.BytesIO(data))  # pylint: disable=consider-using-with
-        self._paths = {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path
-                       for path in self._files.namelist() if path.startswith(f"{package}/")}
+        self._package = package
+
+    @cached_property
+    def _files(self) -> ZipFile:
+        # A process that finds all its bytecode need not read the list of files.
+        from zipfile import ZipFile
+
+        return ZipFile(io.BytesIO(self.data))  # pylint: disable=consider-using-with
+
+    @cached_property
+    def _paths(self) -> dict[str, str]:
+        return {path.removesuffix(".py").removesuffix("/__init__").replace("/", "."): path
+                for path in self._files.namelist() if path.startswith(f"{self._package}/")}
+
+    def _path_of(self, name: str) -> str | None:
+        if name.partition(".")[0] != self._package:
+            return None
+        stem = name.replace(".", "/")
+        compiled = [path for path in (f"{stem}.py", f"{stem}/__init__.py") if path in self.bytecode]
+        return compiled[0] if compiled else self._paths.get(name)
 
     @cached_property
     def sha256(self) -> str:
@@ -50,7 +70,7 @@ class CodeArchive:
 
     def find_spec(self, name: str, _path: object = None, _target: object = None) -> ModuleSpec | None:
         """Return None for a module that is not in the archive."""
-        path = self._paths.get(name)
+        path = self._path_of(name)
         if path is None:
             return None
         is_package = path.endswith("/__init__.py")
@@ -61,7 +81,7 @@ class CodeArchive:
 
     def exec_module(self, module: ModuleType) -> None:
         """Run the code of a module."""
-        path = self._paths[module.__name__]
+        path = str(self._path_of(module.__name__))
         if path in self.bytecode:
             code = marshal.loads(self.bytecode[path])
         else:

@@ -15,8 +15,6 @@ import contextlib
 import hashlib
 import marshal
 import os
-import shutil
-import tempfile
 from collections.abc import Iterator
 from importlib.util import MAGIC_NUMBER
 
@@ -83,6 +81,8 @@ def new_socket_path(sha256: str) -> str:
 
 def delete_all() -> None:
     """Delete the code of all versions."""
+    import shutil
+
     if is_usable():
         shutil.rmtree(FOLDER, ignore_errors=True)
 
@@ -119,6 +119,9 @@ def _read(name: str) -> bytes:
 
 
 def _write(name: str, data: bytes) -> None:
+    # The node agent only reads.
+    import tempfile
+
     with contextlib.suppress(OSError):
         os.makedirs(FOLDER, mode=0o700, exist_ok=True)
         if not is_usable():

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import os
-import zipfile
 
 from ..state_dir import AGENT, StateDir
 from ..stored.format import StateError
@@ -28,6 +27,8 @@ def agent_path(state_dir: StateDir) -> str:
 
 def _formats_of(path: str) -> dict[str, int]:
     """Return the version of each format that the agent in a file reads. Empty if the file does not tell."""
+    import zipfile
+
     try:
         with zipfile.ZipFile(path) as archive:
             return dict(json.loads(archive.read(AGENT_MANIFEST)))

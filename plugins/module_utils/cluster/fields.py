@@ -15,7 +15,6 @@ from typing import Any
 
 from ..messages import short_repr
 from .conversions import as_flag, as_list, as_number, as_text
-from .misspellings import meant_key
 
 #: How deep Lists can be nested in Lists.
 _MAX_DEPTH = 8
@@ -80,6 +79,9 @@ class FieldReader:
         """Raise an error for keys that are not in ``known``."""
         for key in self.raw:
             if key not in known:
+                # This loads the options of all modules.
+                from .misspellings import meant_key
+
                 meant = meant_key(key, tuple(known)) if isinstance(key, str) else ""
                 raise self.error(format_name(key), self.raw[key], f"is not allowed. Allowed keys: {', '.join(known)}"
                                  + (f". Did you mean {meant}?" if meant else ""))

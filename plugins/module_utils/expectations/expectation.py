@@ -15,7 +15,6 @@ from ..cluster.fields import is_name
 from ..messages import first_names, short_repr
 from ..netfilter.model import FAMILIES
 from ..netfilter.rules.addresses import family_of
-from ..pods.selection import ANY_POD, names_pods
 
 PODS, NODES, OUTSIDE = "pods", "nodes", "outside"
 #: The value of ``seen_as`` for the client's own address, and the end of a source that stands for a whole namespace.
@@ -113,6 +112,8 @@ class Expectation(NamedTuple):
     @property
     def is_of_namespace(self) -> bool:
         """Whether ``from`` is NAMESPACE/* or NAMESPACE/BEGINNING*."""
+        from ..pods.selection import ANY_POD
+
         return self.source.endswith(ANY_POD)
 
     def pod_names(self, services: Container[str]) -> list[str]:
@@ -166,6 +167,9 @@ def _is_node(text: str) -> bool:
 
 
 def _is_source(text: str) -> bool:
+    # The guard of a write reads expectations, and needs no objects of the cluster.
+    from ..pods.selection import names_pods
+
     return names_pods(text) or _is_node(text) or _is_object(text) or bool(as_network(text))
 
 

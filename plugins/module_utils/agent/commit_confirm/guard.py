@@ -10,17 +10,18 @@ import re
 import shlex
 import time
 from functools import partial
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...netfilter.nftables.own_table import INGRESS_MODULE
 from ...state_dir import APPLIED, DEFAULT_PATH, GUARD, PENDING, StateDir
 from ...stored.format import NewerFormatError, StateError
-from .. import last_applied
 from ..installed_agent import agent_path
-from ..last_applied import Configuration, OnDamage
 from ..launcher import lasting_python
 from ..opened_filter import is_opened, was_opened_before_run
 from . import clock
+
+if TYPE_CHECKING:
+    from ..last_applied import Configuration, OnDamage
 
 #: Exists while a guard is armed.
 ARMED = (GUARD, "armed.json")
@@ -111,6 +112,9 @@ def configuration_in_force(state_dir: StateDir, module: str) -> Configuration | 
 
     An opened filter has none. This reads no file of another module. Raises ``StateError`` if its own is damaged.
     """
+    # The processes that only wait for the end of a guard load no options of modules.
+    from .. import last_applied
+
     if module == INGRESS_MODULE and is_opened(state_dir):
         return None
     is_pending = state_dir.exists(PENDING, module + ".json") and _may_be_confirmed(state_dir)
@@ -133,6 +137,8 @@ def _may_be_confirmed(state_dir: StateDir) -> bool:
 
 def configurations_in_force(state_dir: StateDir, on_damage: OnDamage | None = None) -> list[Configuration]:
     """Return :func:`configuration_in_force` of all modules. ``on_damage``: see ``last_applied.read_each``."""
+    from .. import last_applied
+
     return last_applied.read_each(partial(configuration_in_force, state_dir), on_damage)
 
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from importlib import import_module
 
 from ...netfilter.kernel.process import run_to_completion
 from ...state_dir import StateDir
@@ -29,6 +30,8 @@ _UNTIL_TRIALS, _UNTIL_ROLLBACK = 4.0, 8.0
 #: The most seconds that the controller gets between its trials and its rollback.
 _AFTER_TRIALS = 3.0
 _CHECK_SECONDS = 0.25
+#: Seconds after the write at which the node loads the code for both. Usually the controller is in time.
+_UNTIL_LOADING = 3.5
 
 
 class _GuardEndedError(Exception):
@@ -47,6 +50,11 @@ def roll_back_if_broken(state_dir: StateDir, run_id: str, log: Log) -> bool:
     except _GuardEndedError:
         return True
     return not reason or run_to_completion(lambda tell: check.roll_back(reason, tell), log)
+
+
+def _load_code() -> None:
+    for name in (".trial_phase", ".rollback"):
+        import_module(name, __package__)
 
 
 class _SelfCheck:
@@ -69,10 +77,15 @@ class _SelfCheck:
                     has_tried = True
                     if reason := self._decide():
                         return reason
-            time.sleep(_CHECK_SECONDS)
+            next_check = time.monotonic() + _CHECK_SECONDS
+            if time.monotonic() >= written + _UNTIL_LOADING:
+                _load_code()
+            time.sleep(max(0, next_check - time.monotonic()))
         if not any(trial.is_broken for trial in own.order.trials):
             return ""
-        time.sleep(max(0, min(_AFTER_TRIALS, written + _UNTIL_ROLLBACK - time.monotonic())))
+        due = min(time.monotonic() + _AFTER_TRIALS, written + _UNTIL_ROLLBACK)
+        _load_code()
+        time.sleep(max(0, due - time.monotonic()))
         with self._turn():
             return self._decide()
 
@@ -89,7 +102,6 @@ class _SelfCheck:
 
     def _decide(self) -> str:
         own = self._read()
-        # Usually the controller is in time, and this process ends without having compiled that code.
         from .trial_phase import decide_alone
         return decide_alone(self._state_dir, own, self._check_guard)
 

@@ -6,17 +6,17 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
+from importlib import import_module
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.process import run_to_completion
 from ...state_dir import StateDir
 from ...stored.format import NewerFormatError, StateError
-from ..lock import locked
 from . import clock, guard, timer
-from .blockers import Blockers
-from .confirm import try_to_finish_confirmation
 from .guard import ArmedGuard
-from .rollback import Log, roll_back
+
+Log = Callable[[str], None]
 
 #: An unattended rollback that fails is tried again: number of tries, and seconds between them.
 _TRIES = 20
@@ -25,6 +25,8 @@ _RETRY_SECONDS = 5.0
 _WAIT_FOR_LOCK = 600.0
 #: Seconds between two checks of a waiting process whether its guard is still armed.
 _CHECK_SECONDS = 0.5
+#: So many seconds before the deadline, that process loads the code of the rollback. Most guards are confirmed earlier.
+_LOAD_SECONDS = 10
 
 
 def roll_back_unattended(state_dir: StateDir, run_id: str, log: Log, deadline: float | None = None) -> bool:
@@ -48,7 +50,9 @@ def _wait_for_deadline(state_dir: StateDir, run_id: str, deadline: float, end: f
         remaining = end - clock.uptime()
         if remaining <= 0:
             return True
-        time.sleep(min(remaining, _CHECK_SECONDS))
+        if remaining < _LOAD_SECONDS:
+            import_module(".rollback", __package__)
+        time.sleep(max(0, min(end - clock.uptime(), _CHECK_SECONDS)))
     return False
 
 
@@ -68,6 +72,11 @@ def _read_armed(state_dir: StateDir, run_id: str, deadline: float | None) -> Arm
 
 
 def _try_to_roll_back(state_dir: StateDir, run_id: str, deadline: float | None, log: Log) -> bool:
+    from ..lock import locked
+    from .blockers import Blockers
+    from .confirm import try_to_finish_confirmation
+    from .rollback import roll_back
+
     blockers = Blockers(state_dir, lambda: _read_armed(state_dir, run_id, deadline) is not None, log)
     for remaining in reversed(range(_TRIES)):
         try:

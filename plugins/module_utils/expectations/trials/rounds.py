@@ -8,6 +8,9 @@ endpoint must be found, a round has enough connections to meet each endpoint.
 
 A round without a failure ends the trial. Otherwise rounds follow for some seconds, so that neither a lost packet nor a
 pod that is being replaced counts as a fault.
+
+A connection that has never worked often cannot work yet. If its first attempt stays silent, the second round therefore
+begins beside it, and both wait out one timeout.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
-from ...sender.attempts import Attempt, AttemptOutcome, Connection
+from ...sender.attempts import UDP, Attempt, AttemptOutcome, Connection
 from ...sender.packets import AttemptObserver, attempt
 from .records import MOST_ENDPOINTS, Tally, TrialTarget
 
@@ -30,6 +33,8 @@ _AT_ONCE = 12
 _TIMEOUT = 1.5
 #: The seconds for a target that other clients have not reached. Each batch would otherwise wait for it again.
 _SHORT_TIMEOUT = 0.2
+#: After this many seconds without an answer, the second round of a trial that has never worked begins.
+_HEAD_START = 0.25
 _DATAGRAMS = 3
 #: A failure must show in at least this many rounds.
 _ROUNDS = 3
@@ -54,8 +59,9 @@ def measure(connection: Connection, target: TrialTarget, may_be_intercepted: boo
     needs_answer = has_worked and not before.has_only_server_failures
     while (round_start := time.monotonic()) < deadline:
         size = _size(target, rounds, has_worked)
+        followers = 0 if rounds or has_worked or is_hopeless else _followers(connection, target)
         latest = _round(connection, size, may_be_intercepted, deadline, not target.is_searched,
-                        _SHORT_TIMEOUT if is_hopeless and not rounds else _TIMEOUT, observe)
+                        _SHORT_TIMEOUT if is_hopeless and not rounds else _TIMEOUT, observe, followers)
         attempts += latest
         rounds += 1
         if gap := _why_undecided(attempts, has_worked):
@@ -89,15 +95,24 @@ def _size(target: TrialTarget, earlier_rounds: int, has_worked: bool) -> int:
     return 1 if has_worked else _FEWEST - 1
 
 
+def _followers(connection: Connection, target: TrialTarget) -> int:
+    """Return how many connections follow a first one that stays silent. Of a UDP port, silence proves nothing."""
+    if target.is_sensitive or target.is_searched or connection.protocol == UDP:
+        return 0
+    return _size(target, 1, has_worked=False)
+
+
 def _round(connection: Connection, size: int, may_be_intercepted: bool, deadline: float,
-           ends_with_answer: bool, timeout: float, observe: AttemptObserver | None) -> list[Attempt]:
+           ends_with_answer: bool, timeout: float, observe: AttemptObserver | None, followers: int) -> list[Attempt]:
     """Open one connection after the other, because a burst can overflow the queue of a server."""
     attempts: list[Attempt] = []
     waiting: set[Future[Attempt]] = set()
     with ThreadPoolExecutor(_AT_ONCE) as threads:
-        for number in range(size):
+        for number in range(size + followers):
             newest = threads.submit(attempt, connection, timeout, may_be_intercepted and number < _FEWEST,
                                     datagrams=_DATAGRAMS, observe=observe)
+            if followers and not number and wait([newest], _HEAD_START).done:
+                return [newest.result()]
             wait([newest], _PACE)
             waiting.add(newest)
             done, waiting = wait(waiting, None if len(waiting) == _AT_ONCE else 0, FIRST_COMPLETED)
