@@ -26,12 +26,14 @@ from .module_locks import LOCKED_MODULES, claim
 
 #: Seconds to wait for another program. The first run with a very large cluster takes long.
 WAIT = 60.0
-_RETRY_SECONDS = 0.05
+_RETRY_SECONDS = 0.01
 
 #: The descriptors of the locks that this process holds, each with that of its carrier if it has one.
 _held: dict[int, int | None] = {}
 #: Those of them that have released the lock of a module.
 _narrowed: set[int] = set()
+#: Those of them that have not changed ``lock_time`` yet.
+_quiet: set[int] = set()
 
 
 class Purpose(IntEnum):
@@ -56,7 +58,7 @@ class LockedError(StateError):
 
 @contextlib.contextmanager
 def locked(state_dir: StateDir, holder: str | None, wait: float = WAIT,
-           while_waiting: Callable[[], None] = lambda: None) -> Iterator[int]:
+           while_waiting: Callable[[], None] = lambda: None, is_quiet: bool = False) -> Iterator[int]:
     """Hold the lock. Raises ``LockedError``.
 
     ``holder``: shown in the messages of programs that wait. The kernel releases the lock when this process and all
@@ -64,6 +66,9 @@ def locked(state_dir: StateDir, holder: str | None, wait: float = WAIT,
     ``while_waiting`` is called after each attempt that fails. A program that only reads has no name, so it does not
     change ``lock_time``. Only a program with a name creates the state directory, so no service brings it back after
     a removal. The block gets the ``lock_time`` that the previous holder has left.
+
+    ``is_quiet``: ``lock_time`` stays until :func:`end_quiet`. After each change of it, the node's services read the
+    node again, and the next module waits for them.
     """
     handle = _acquire(state_dir, _try_node, wait, while_waiting, may_create=holder is not None)
     with _holding(handle, Purpose.OTHER):
@@ -72,11 +77,22 @@ def locked(state_dir: StateDir, holder: str | None, wait: float = WAIT,
             # The text is only informative. A full or read-only disk must not prevent a rollback.
             with contextlib.suppress(OSError), open(state_dir.file(LOCK), "w", encoding="utf-8") as file:
                 file.write(f"{holder} (pid {os.getpid()})\n")
+        if is_quiet:
+            _quiet.add(handle)
+            with contextlib.suppress(OSError):
+                os.utime(handle, ns=(previous, previous))
         try:
             yield previous
         finally:
-            if holder is not None and handle in _narrowed:
+            if holder is not None and handle in _narrowed - _quiet:
                 _change_lock_time(handle)
+            _quiet.discard(handle)
+
+
+def end_quiet() -> None:
+    """Change ``lock_time`` if this process holds the lock quietly. Call this before it changes the node."""
+    while _quiet:
+        _change_lock_time(_quiet.pop())
 
 
 @contextlib.contextmanager

@@ -47,7 +47,7 @@ from .installed_agent import check_agent, reads_current_formats
 from .last_applied import Configuration, Params
 from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
 from .last_versions import last_stamp, older_on_node, record_stamp, source_of_entries
-from .lock import keep_only, locked
+from .lock import end_quiet, keep_only, locked
 from .look_hashes import with_hashes
 from .lost_values import BlankJudge
 from .opened_filter import is_opened, note_closed
@@ -104,7 +104,8 @@ def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.A
     """Lock the state directory, unless nothing is written. Without the directory, the node has no guard or agent."""
     if options.check_mode or not (options.remember or options.guard is not None or state_dir.exists()):
         return contextlib.nullcontext()
-    return locked(state_dir, f"module {module}")
+    # Without a stored configuration, a run can change what the services keep although it writes no rules.
+    return locked(state_dir, f"module {module}", is_quiet=options.remember)
 
 
 class _Session:
@@ -287,6 +288,7 @@ class _Session:
         """Raise ``StateError`` if this run must not change the node. Otherwise note what it writes."""
         if not self._context.may_write:
             raise WriteNeeded
+        end_quiet()
         if self._task.expect_followed not in (None, self._followed_objects is not None):
             judged = "nodenet-follow" if self._task.expect_followed else "the controller"
             raise StateError(f"the changes were judged with the objects of {judged}, which the run would no longer "

@@ -39,6 +39,7 @@ from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
 from ..system.localnet import PlannedRun, planned_rules
 from ..system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
+from .judged_plans import differing_steps
 from .missing_input import check_unmanaged, has_no_input, result_without_input
 from .module_exit import WARNINGS, exit_with, outcome_of
 from .noted_runs import note_run, read_noted_runs
@@ -211,8 +212,7 @@ class _StepsRun:
         ``plans``: the ``plan_sha256`` that some modules must still have, unless they have nothing to change. Otherwise
         no step runs. ``own_trials``: the ``OwnTrials`` for the guard that a step arms. ``note``: see ``note_run``.
         """
-        self.differing = [step["name"] for step in steps if step["name"] in plans
-                          and self._checked(step).get("plan_sha256", "") not in ("", plans[step["name"]])]
+        self.differing = differing_steps([step for step in steps if step["name"] in plans], plans)
         if self.differing:
             return
         with ExitStack() as cleanup:
@@ -329,17 +329,6 @@ class _StepsRun:
                                                 request["expectations"], edits,
                                                 request.get("effects"), checked.compared if checked else None), {})
         return None if has_failed else result
-
-    def _checked(self, step: _Step) -> _Result:
-        """Return the result of a module in check mode, without its effects on traffic."""
-        definition = definition_of(step["module"])
-        # These two judge a plan that may depend on what the earlier modules write.
-        options = {name: value for name, value in self._options(step).items() if name not in ("refuse", "expect_plan")}
-        checked = ArgumentSpecValidator(**definition.options.module_arguments()).validate(options)
-        if checked.error_messages or has_no_input(definition, options):
-            # The write has the result of this step.
-            return {}
-        return module_result(definition, checked.validated_parameters, True, may_write=False, open_results={})
 
     def _add(self, step: _Step, may_write: bool) -> bool:
         """Run a step. Return whether the node is in the state that later steps will find."""
