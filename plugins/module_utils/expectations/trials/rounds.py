@@ -59,7 +59,7 @@ def measure(connection: Connection, target: TrialTarget, may_be_intercepted: boo
     needs_answer = has_worked and not before.has_only_server_failures
     while (round_start := time.monotonic()) < deadline:
         size = _size(target, rounds, has_worked)
-        followers = 0 if rounds or has_worked or is_hopeless else _followers(connection, target)
+        followers = _followers(connection, target, rounds, has_worked, is_hopeless)
         latest = _round(connection, size, may_be_intercepted, deadline, not target.is_searched,
                         _SHORT_TIMEOUT if is_hopeless and not rounds else _TIMEOUT, observe, followers)
         attempts += latest
@@ -95,8 +95,11 @@ def _size(target: TrialTarget, earlier_rounds: int, has_worked: bool) -> int:
     return 1 if has_worked else _FEWEST - 1
 
 
-def _followers(connection: Connection, target: TrialTarget) -> int:
+def _followers(connection: Connection, target: TrialTarget, earlier_rounds: int, has_worked: bool,
+               is_hopeless: bool) -> int:
     """Return how many connections follow a first one that stays silent. Of a UDP port, silence proves nothing."""
+    if earlier_rounds or has_worked or is_hopeless:
+        return 0
     if target.is_sensitive or target.is_searched or connection.protocol == UDP:
         return 0
     return _size(target, 1, has_worked=False)
