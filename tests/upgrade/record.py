@@ -8,6 +8,7 @@
 The release applies two clusters, plans a third one, and applies that under a guard which stays armed. On a second node,
 it applies the first cluster, follows the second one, and audits the third one. These files are in ``following``.
 On a third node, it writes floating IPs, and egress and ingress entries. Some name pods. These files are in ``entries``.
+``confirmed`` has the state directory of the first node after the release has also confirmed its last run.
 """
 
 from __future__ import annotations
@@ -19,13 +20,15 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from contextlib import contextmanager
 from pathlib import Path
 
+from support.drivers.role import DrivenFleet
 from support.fakes.cluster_api import HOST, PORT, TOKEN, ClusterApi, create_certificates, serve
 from support.harness.agent import Agent
 from support.harness.commits import export_collection
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.follower import follower
 from support.harness.node import Node, node
 from support.samples.builders import endpoint_slice
@@ -75,7 +78,7 @@ def objects(number):
 
 def site(folder, one):
     """Return the inventory of the node, with the three cluster files. The state directory is ``folder/state``."""
-    fleet = Fleet(folder, {"node1": one}, **VARIABLES)
+    fleet = DrivenFleet(folder, {"node1": one}, **VARIABLES)
     inventory = folder / "inventory.yml"
     inventory.write_text(inventory.read_text().replace("/state/node1", "/state"))
     for number in (1, 2, 3):
@@ -230,6 +233,33 @@ def unpack(recording, folder):
             copy(path, folder / target / path.relative_to(recording / top), FOLDER, folder)
 
 
+def load_armed(release, folder, host):
+    """Give a node and a folder the last state of a recording, with a new deadline. Return all states of the kernel."""
+    unpack(RELEASES / release, folder)
+    armed = folder / "state/guard/armed.json"
+    armed.write_text(json.dumps({**json.loads(armed.read_text()), "deadline": time.time() + 3600}))
+    states = json.loads((RELEASES / release / "kernel.json").read_text())
+    host.exec("ipset", "restore", text="\n".join(states[-1]["sets"]) + "\n")
+    for family in ("ipv4", "ipv6"):
+        host.load(family, "\n".join(states[-1][family]) + "\n")
+    return states
+
+
+def record_confirmed(release, collections):
+    """Confirm the armed run of a recording with the module of its release, which is in ``collections``."""
+    with tempfile.TemporaryDirectory() as temporary, node() as host:
+        folder = Path(temporary)
+        states = load_armed(release, folder, host)
+        arguments = {"state": "confirmed", "run_id": "run-3", "state_dir": str(folder / "state")}
+        host.exec("env", f"PYTHONPATH={collections}", sys.executable, "-m",
+                  "ansible_collections.metal.nodenet.plugins.modules.commit_guard",
+                  text=json.dumps({"ANSIBLE_MODULE_ARGS": arguments}))
+        assert kernel_state(host) == states[-1] and not (folder / "state/guard/armed.json").exists()
+        for name, path in stored_files(folder).items():
+            if name.startswith("state"):
+                copy(path, RELEASES / release / "confirmed" / name, folder, FOLDER)
+
+
 def main(commit):
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
@@ -255,6 +285,7 @@ def main(commit):
         for name, path in stored_files(folder).items():
             copy(path, RELEASES / commit / name, folder, FOLDER)
         (RELEASES / commit / "kernel.json").write_text(json.dumps(states, indent=1) + "\n")
+        record_confirmed(commit, folder)
 
 
 if __name__ == "__main__":

@@ -12,8 +12,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.earlier
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_ids import time_in
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.runs import enter_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved.log import read_log
+from support.drivers.role import DrivenFleet
 from support.harness.commits import run_release
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.node import node
 
 RUN = "20261201T100000Z-000001"
@@ -35,15 +36,13 @@ def test_the_log_has_the_order_and_the_changes_of_the_older_files(tmp_path, seco
         enter_command(str(tmp_path), "rollback")
 
 
-@pytest.mark.slow
 @pytest.mark.play
-@pytest.mark.parametrize(("release", "is_refused"), [
-    ("9a0e7121", False), pytest.param("55fe9483", True, marks=pytest.mark.ci)], ids=["0.12.0", "0.13.0"])
+@pytest.mark.parametrize(("release", "is_refused"), [("9a0e7121", False), ("55fe9483", True)], ids=["0.12.0", "0.13.0"])
 def test_the_run_in_the_directory_of_a_release_is_undone(tmp_path, release, is_refused):
     with node() as network:
-        fleet = Fleet(tmp_path, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",
-                      node_prerequisites=False, persistence_units="never", node_families=["ipv4"],
-                      node_name="node1", node_refuse=["losses"])
+        fleet = DrivenFleet(tmp_path, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",
+                            node_prerequisites=False, persistence_units="never", node_families=["ipv4"],
+                            node_name="node1", node_refuse=["losses"])
         fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
         run_release(release, tmp_path, "metal.nodenet.apply").ok()
         [run_id] = fleet.read("reports/result.json")["run_ids"]

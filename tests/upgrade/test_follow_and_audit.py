@@ -12,22 +12,28 @@ import tarfile
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.conntrack_settings import ConntrackOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects, objects_for
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import FollowOptions, read_options
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import read_all
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import read_collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data, merge_audits
+from fuzz.budget import sample
+from support.drivers.role import DrivenFleet
 from support.fakes.cluster_api import PATHS, cluster_api
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet
+from support.harness.commits import PREVIOUS_RELEASE
 from support.harness.follower import follower
 from support.harness.node import node
 from upgrade.record import RELEASES, VARIABLES, unpack
 
+FOLLOWING = sorted(path.parent.name for path in RELEASES.glob("*/following"))
 
-@pytest.fixture(params=sorted(path.parent.name for path in RELEASES.glob("*/following")))
+
+@pytest.fixture(params=FOLLOWING)
 def folder(request, tmp_path):
     unpack(RELEASES / request.param / "following", tmp_path)
     return tmp_path
@@ -53,7 +59,19 @@ def test_follow_keeps_its_options(folder):
         access, 0.2, 0.5, 40, 90, "127.0.0.1:20256", "127.0.0.1:20249", {"udp": 45}, ConntrackOptions())
 
 
+def test_follow_gets_all_objects_that_it_has_followed(folder):
+    state = StateDir(str(folder / "state"))
+    configurations = read_all(state)
+    followed = FollowedObjects(state, pytest.fail).read(configurations)
+    assert followed == json.loads((folder / "state/follow/followed.json").read_text())["items"]
+    [services] = [applied for applied in configurations if applied.module == "kube_nat_chains"]
+    assert "10.244.1.2" in str(objects_for(services, followed)["EndpointSlice"])
+
+
 @pytest.mark.slow
+@pytest.mark.seeded
+@pytest.mark.parametrize("folder", [PREVIOUS_RELEASE, *sample(sorted({*FOLLOWING} - {PREVIOUS_RELEASE}), 1)],
+                         indirect=True)
 def test_follow_repairs_a_flush_with_the_objects_that_it_has_followed(folder):
     with node() as host, cluster_api(host, folder / "pki") as api:
         for name in ("ca.crt", "token"):
@@ -92,7 +110,7 @@ def test_a_collected_node_keeps_its_states_and_the_changes_of_the_cluster(folder
 
 @pytest.mark.slow
 def test_an_archive_gives_the_results_of_the_audit_that_collected_it(folder):
-    fleet, archive = Fleet(folder, {}), str(folder / ".nodenet/collected.tar.gz")
+    fleet, archive = DrivenFleet(folder, {}), str(folder / ".nodenet/collected.tar.gz")
     stored = fleet.read(".nodenet/verify.json")
     (folder / ".nodenet/verify.json").unlink()
     variables = {**VARIABLES, "nodenet_cluster_file": archive, "nodenet_saves": archive}

@@ -10,7 +10,6 @@ import os
 import shutil
 import sys
 import time
-import zipfile
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
@@ -19,63 +18,15 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.enforce i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import read_plan, snapshot_path
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
 from support.harness.agent import Agent
-from support.harness.commits import PREVIOUS_RELEASE, cached_collections, run_release
+from support.harness.commits import PREVIOUS_RELEASE
 from support.harness.node import node
-from upgrade.record import RELEASES, add_uplink, kernel_state, objects, site, unpack
+from upgrade.old_node import OldNode
+from upgrade.record import RELEASES, add_uplink, objects, unpack
 
 ALL = sorted(path.name for path in RELEASES.iterdir())
 FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
 #: These have no history of runs, and do not know Calico's nftables dataplane.
 FIRST_THREE = pytest.mark.parametrize("old", ["947f4d8", "ca1fb56", "e3e5924"], indirect=True)
-
-
-class OldNode:
-    """A node as a release has left it, with the guard of run-3 armed."""
-
-    def __init__(self, release, folder, one):
-        self.release = release
-        self.node, self.agent, self.fleet = one, Agent(one, folder), site(folder, one)
-        unpack(RELEASES / release, folder)
-        self.edit("state/guard/armed.json", deadline=time.time() + 3600)
-        self.states = json.loads((RELEASES / release / "kernel.json").read_text())
-        one.exec("ipset", "restore", text="\n".join(self.states[2]["sets"]) + "\n")
-        for family in ("ipv4", "ipv6"):
-            one.load(family, "\n".join(self.states[2][family]) + "\n")
-
-    def edit(self, name, **values):
-        self.fleet.write(name, {**self.fleet.read(name), **values})
-
-    def guard(self, *arguments):
-        result = self.agent.guard(*arguments)
-        assert not result.get("failed"), result["msg"]
-
-    def confirm_with_its_release(self):
-        """Confirm run-3 with the code of the release. No recording ends with a confirmed run."""
-        task = {"metal.nodenet.commit_guard": {"state": "confirmed", "run_id": "run-3",
-                                               "state_dir": str(self.agent.folder)}}
-        play = self.fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": [task]}])
-        run = run_release(self.release, self.fleet.folder, "-vvvv", str(play)).ok()
-        assert f"metal.nodenet from {cached_collections(self.release)}/" in run.text
-        assert not (self.agent.folder / "guard/armed.json").exists()
-
-    def reboot(self):
-        self.node.close()
-        self.node.open()
-
-    def check_has(self, number):
-        assert kernel_state(self.node) == self.states[number - 1]
-
-    def module(self, content, **arguments):
-        return self.node.module(cluster=str(self.fleet.write("input.json", content)), remote_src=True,
-                                node_name="node1", **{**self.agent.options, **arguments})
-
-    def install_old_agent(self):
-        """Install an archive that names no formats, like the agents of version 1."""
-        path = self.agent.folder / "agent/nodenet.pyz"
-        path.parent.mkdir()
-        with zipfile.ZipFile(path, "w") as archive:
-            archive.writestr("__main__.py", "raise SystemExit(1)")
-        return path
 
 
 @pytest.fixture(params=ALL)
@@ -89,7 +40,7 @@ def old(request, tmp_path):
 @pytest.mark.slow
 def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
     assert len(old.agent.status()["applied"]) == 5
-    old.guard("rolled_back", "run-3")
+    old.fleet.playbook("rollback").ok()
     old.check_has(2)
     old.guard("rolled_back")
     old.check_has(1)
@@ -108,16 +59,8 @@ def test_an_expired_guard_and_the_confirmed_run_are_rolled_back_by_their_names(o
 
 
 @pytest.mark.slow
-def test_the_playbook_rolls_back_the_armed_run(old):
-    old.fleet.playbook("rollback").ok()
-    old.check_has(2)
-
-
-@pytest.mark.slow
-@pytest.mark.new_processes
 def test_the_playbook_rolls_back_the_last_run_that_a_release_has_confirmed(old):
-    old.confirm_with_its_release()
-    old.check_has(3)
+    old.take_confirmed_state()
     old.fleet.playbook("rollback").ok()
     old.check_has(2)
     old.reboot()
@@ -125,7 +68,6 @@ def test_the_playbook_rolls_back_the_last_run_that_a_release_has_confirmed(old):
     old.check_has(2)
 
 
-@pytest.mark.sampled(every=3)
 @FIRST_THREE
 def test_the_runs_of_a_node_without_a_history_have_their_names(old):
     def runs():
@@ -147,7 +89,6 @@ def test_a_snapshot_is_not_taken_for_that_of_a_later_run(old, outcome, names):
 
 
 @pytest.mark.slow
-@pytest.mark.new_processes
 def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):
     old.reboot()
     old.agent.ok("restore")
@@ -263,7 +204,7 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
     assert old.module(objects(3))["detected"]["masquerade_all"]["value"] is False
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "remember", "kept"), [
     ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False), ("ca1fb56", True, False),
     ("19d0fe81", True, False), ("c1f9cd1b", True, False), ("cb0dff40", True, False), ("fd690330", True, False),
@@ -287,7 +228,7 @@ def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept)
 @FIRST
 @pytest.mark.parametrize("name", ["applied/kube_nat_chains", "pending/kube_nat_chains", "guard/armed", "guard/last",
                                   "guard/snapshot", "guard/written", "previous/snapshot"])
-@pytest.mark.sampled(every=8)
+@pytest.mark.slow
 def test_files_of_a_newer_release_on_a_node_are_left_alone(old, name):
     old.edit(f"state/{name}.json", version=99)
     files = old.agent.files()

@@ -6,30 +6,39 @@
 from __future__ import annotations
 
 import pytest
-from support.harness.commits import run_release
-from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
-
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+from upgrade.old_node import OldNode
+from upgrade.record import objects, site
 
 RELEASE = "55fe9483"
 LOCALNET, FORWARDING = "net.ipv4.conf.all.route_localnet", "net.ipv6.conf.all.forwarding"
 
 
-@pytest.mark.parametrize(("old", "new"), [
-    pytest.param(["prepare"], "prepare", marks=pytest.mark.ci), (["apply"], "apply"), (["apply"], "remove"),
-    (["apply", "remove"], "apply")], ids=str)
+def _forget_the_configuration_of_kube_proxy(fleet):
+    """The recorded cluster has one. It asks for node ports on localhost, so the sysctl would rightly stay on."""
+    fleet.write("cluster-3.json", {"kind": "List", "items": [
+        item for item in objects(3)["items"] if item["kind"] != "ConfigMap"]})
+    for path in fleet.folder.glob("state/applied/kube_nat_chains.json"):
+        path.write_text(path.read_text().replace('"proxy_config"', '"default"'))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("old", "new"), [("prepare", "prepare"), ("apply", "apply"), ("apply", "remove"),
+                                          ("remove", "apply")])
 def test_a_run_closes_the_loopback_addresses(tmp_path, old, new):
+    """``old``: the last playbook of the release. Its ``remove`` has deleted the file, and has left the values."""
     with node() as host:
-        host.exec("sysctl", "-qw", f"{LOCALNET}=0", f"{FORWARDING}=0")
-        saved = tmp_path / "sysctl.conf"
-        fleet = Fleet(tmp_path, {"node1": host}, node_cluster="cluster.json", node_name="node1", ansible_become=False,
-                      persistence_units="never", prerequisites_install=False, prerequisites_br_netfilter=False,
-                      prerequisites_sysctl_file=str(saved), prerequisites_modules_file=str(tmp_path / "modules.conf"))
-        fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=["node1"]))
-        for playbook in old:
-            run_release(RELEASE, tmp_path, f"metal.nodenet.{playbook}").ok()
-        assert host.exec("sysctl", "-n", LOCALNET, FORWARDING).split() == ["1", "1"]
-        assert f"{LOCALNET}: 1 → 0" in fleet.playbook(new).ok().flat or new == "prepare"
+        fleet, saved = site(tmp_path, host), tmp_path / "sysctl.conf"
+        sysctls = [f"{name}=1" for name in ("net.ipv4.ip_forward", FORWARDING, LOCALNET)]
+        host.exec("sysctl", "-qw", *sysctls)
+        if old != "remove":
+            saved.write_text("\n".join(sysctls) + "\n")
+        if old == "apply":
+            OldNode(RELEASE, tmp_path, host).take_confirmed_state()
+        _forget_the_configuration_of_kube_proxy(fleet)
+        run = fleet.playbook(new, node_prerequisites=True, prerequisites_install=False, ansible_become=False,
+                             prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(saved),
+                             prerequisites_modules_file=str(tmp_path / "modules.conf"), persistence_units="never").ok()
+        assert f"{LOCALNET}: 1 → 0" in run.flat or new == "prepare"
         assert host.exec("sysctl", "-n", LOCALNET, FORWARDING).split() == ["0", "1"]
         assert not saved.exists() or LOCALNET not in saved.read_text()

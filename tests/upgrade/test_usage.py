@@ -6,8 +6,9 @@
 from __future__ import annotations
 
 import pytest
+from support.drivers.role import DrivenFleet
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, service
 
@@ -23,7 +24,7 @@ def one():
 
 @pytest.fixture
 def fleet(one, tmp_path):
-    found = Fleet(tmp_path, {"node1": one}, node_name="node1", node_prerequisites=False, node_persistence=False)
+    found = DrivenFleet(tmp_path, {"node1": one}, node_name="node1", node_prerequisites=False, node_persistence=False)
     found.write("east,west.json", cluster(["10.244.1.5"]))
     return found
 

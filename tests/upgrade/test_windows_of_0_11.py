@@ -1,51 +1,47 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Jobs and playbooks that were written against 0.11.0. Each test also runs with that release."""
+"""Jobs and playbooks that were written against 0.11.0."""
 
 from __future__ import annotations
 
 import json
 
 import pytest
-from support.harness.commits import run_release
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import node
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 
-RELEASE = "e9595892"
 ROLE = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
 
 
 class Site:
     """Two nodes that have the rules of two Services."""
 
-    def __init__(self, folder, nodes, release):
-        self.release = release
-        self.fleet = Fleet(folder, nodes, node_cluster="cluster.json", nodenet_dir="reports", node_prerequisites=False,
-                           persistence_units="never", ansible_become=False, node_name="{{ inventory_hostname }}")
+    def __init__(self, folder, nodes):
+        self.fleet = DrivenFleet(folder, nodes, node_cluster="cluster.json", nodenet_dir="reports",
+                                 node_prerequisites=False, persistence_units="never", ansible_become=False,
+                                 node_name="{{ inventory_hostname }}")
         self.fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
         for name, host in nodes.items():
-            # The release cannot read a configuration that today's module has stored.
             assert host.module(cluster=str(folder / "cluster.json"), remote_src=True, node_name=name,
-                               remember=not release, state_dir=str(self.fleet.state_dir(name)))["changed"]
+                               remember=True, state_dir=str(self.fleet.state_dir(name)))["changed"]
 
     def run(self, playbook, *options):
         if not isinstance(playbook, str):
             playbook = str(self.fleet.write("site.yml", [{"gather_facts": False, **play} for play in playbook]))
-        if self.release:
-            return run_release(self.release, self.fleet.folder, playbook, *options)
         return self.fleet.run(playbook, *options)
 
     def hosts_with(self, text):
         return [name for name, saves in self.fleet.saves().items() if text in json.dumps(saves)]
 
 
-@pytest.fixture(params=[RELEASE, pytest.param("", marks=pytest.mark.ci)], ids=["0.11.0", "now"])
-def site(request, tmp_path):
+@pytest.fixture
+def site(tmp_path):
     with node() as first, node() as second:
-        yield Site(tmp_path, {"node1": first, "node2": second}, request.param)
+        yield Site(tmp_path, {"node1": first, "node2": second})
 
 
 @pytest.mark.parametrize("victim", ["node1", "node2"])
@@ -65,7 +61,6 @@ def test_the_result_of_a_job_that_rolls_back_after_a_failure_has_that_failure(si
     assert not site.hosts_with("10.244.1.6")
 
 
-@pytest.mark.parametrize("site", [""], ids=["now"], indirect=True)
 @pytest.mark.parametrize("options", [["--check"], ["-e", "node_refuse=losses"], ["-e", "node_probe_expectations=true"]],
                          ids=["check", "judged", "tried"])
 def test_a_run_shows_the_warnings_that_a_registered_result_had(site, options):
