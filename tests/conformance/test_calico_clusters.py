@@ -13,10 +13,12 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
+from fuzz.budget import sample
 from support.drivers.explain import explain
-from support.harness.playbooks import run_playbook
+from support.drivers.role import drive
 from support.samples.calico_clusters import STATES, assemble, truth_of, warnings_of
 
+HEALTHY = [state for state in STATES if truth_of(state)["cause"].startswith("No outage")]
 #: What the words of ``verify``, or those of ``explain`` about a failed probe, must all contain.
 CAUSES = {
     "b01-one-session-blocked": ["BGP", "port 179", "node1"],
@@ -104,35 +106,44 @@ def _verify(folder):
     """Return the run of ``verify`` on the files in ``saves``, and all findings."""
     (folder / "inventory.yml").write_text("all: {}\n")
     (folder / "saved.nodenet.yml").write_text("plugin: metal.nodenet.cluster\ncluster: saves/cluster.json\n")
-    run = run_playbook(folder, "metal.nodenet.verify", "-i", "saved.nodenet.yml", nodenet_saves="saves")
+    run = drive(folder, "metal.nodenet.verify", "-i", "saved.nodenet.yml", nodenet_saves="saves")
     return run, json.loads((folder / ".nodenet/verify.json").read_text())["findings"]
 
 
-@pytest.mark.sampled(every=60)
-@pytest.mark.parametrize("state", STATES)
-def test_explain_agrees_with_each_probe(state, tmp_path):
-    wrong = [f"{problem}:\n{text}" for probe, answer, text in _explain_probes(state, tmp_path)
+def _check_probes(state, folder):
+    """Return the result of ``_explain_probes``. No answer may contradict what its probe did."""
+    results = _explain_probes(state, folder / "saves")
+    wrong = [f"{problem}:\n{text}" for probe, answer, text in results
              if (problem := _contradiction(state, probe, answer))]
     assert not wrong, "\n\n".join(wrong)
+    return results
+
+
+@pytest.mark.parametrize("state", [
+    HEALTHY[0], *(pytest.param(state, marks=pytest.mark.slow) for state in HEALTHY[1:])])
+def test_without_an_outage_explain_agrees_with_each_probe_and_raises_no_alarm(state, tmp_path):
+    for probe, answer, text in _check_probes(state, tmp_path):
+        assert not probe["answered"] or {finding.code for finding in answer.findings
+                                         if finding.severity != "note"} <= warnings_of(state), text
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("state", [state for state in STATES if truth_of(state)["cause"].startswith("No outage")])
-def test_a_state_without_an_outage_raises_no_alarm(state, tmp_path):
-    for probe, answer, text in _explain_probes(state, tmp_path / "saves"):
-        assert not probe["answered"] or {finding.code for finding in answer.findings
-                                         if finding.severity != "note"} <= warnings_of(state), text
+@pytest.mark.seeded
+@pytest.mark.parametrize("state", [HEALTHY[0], *sample(HEALTHY[1:], 3)])
+def test_without_an_outage_verify_raises_no_alarm(state, tmp_path):
+    """``test_pod_network.py`` audits each of these states, without the playbook."""
+    assemble(state, tmp_path / "saves")
     run, findings = _verify(tmp_path)
     assert "3 nodes: 3 ok" in run.ok().text and "[WARNING]" not in run.text
     assert {finding["code"] for finding in findings if finding["severity"] != "note"} == warnings_of(state)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("state", [state for state in STATES if not truth_of(state)["cause"].startswith("No outage")])
-def test_the_cause_is_named(state, tmp_path):
+@pytest.mark.parametrize("state", [state for state in STATES if state not in HEALTHY])
+def test_explain_agrees_with_each_probe_and_the_cause_is_named(state, tmp_path):
     # Without packets, a fault whose effect is open is only a risk.
     labels = ("Cause", "Warning", "Fix", "Check") if state in OPEN else ("Cause", "Warning", "Fix")
-    lines = [f"{label} {text}" for probe, answer, _text in _explain_probes(state, tmp_path / "saves")
+    lines = [f"{label} {text}" for probe, answer, _text in _check_probes(state, tmp_path)
              if not probe["answered"] for label, text in answer.details if label in labels]
     if not _names_cause(state, "\n".join(lines)):
         run, _findings = _verify(tmp_path)

@@ -9,8 +9,6 @@ import pytest
 from support.drivers.calico_audits import audit_files
 from support.samples.calico_clusters import NODES, assemble
 
-pytestmark = pytest.mark.sampled(every=3)
-
 MASQ = ["calico_masq"]
 POOL = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "six"},
         "spec": {"cidr": "2001:db8:1::/48", "natOutgoing": True}}
@@ -20,7 +18,6 @@ def alarms(findings):
     return [finding for finding in findings if finding["severity"] != "note"]
 
 
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("state", "node"), [
     *(("healthy", node) for node in NODES), ("healthy-nftables", "node1"), ("healthy-nftables", "node2"),
     ("o17-other-backend-clean", "node1"), ("o20-floating-ip-works", "node1"), ("o22-service-loop", "node1")])

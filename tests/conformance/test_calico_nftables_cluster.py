@@ -15,8 +15,6 @@ from support.drivers.calico_audits import CALICO_MODULES, audit_files, findings_
 from support.drivers.explain import explain
 from support.samples.calico_clusters import NODES, assemble
 
-pytestmark = pytest.mark.sampled(every=8)
-
 MASQ_MEMBER = (r"(set cali40masq-ipam-pools \{[^}]*?)\t\telements = .*\n", r"\1")
 OUTGOING = (r"(chain nat-cali-nat-outgoing \{\n).*\n", r"\1")
 JUMP = (r".* jump nat-cali-POSTROUTING .*\n", "")

@@ -18,8 +18,6 @@ from support.drivers.calico_audits import audit_files
 from support.drivers.explain import explain
 from support.samples.calico_clusters import assemble
 
-pytestmark = pytest.mark.sampled(every=5)
-
 DNS, DB = "10.96.0.10:53/udp", "10.96.0.82:5432"
 API_SET = "cali40s:5DYuSn5tLWFQtZEUUL-THHn"
 

@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from conformance.cases import Case, all_cases
 from conformance.saved_rules import sorted_rules
 from conformance.test_kernel import module_arguments
+from fuzz.budget import sample
 from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
 from support.harness.follower import follower, write_options
@@ -27,8 +28,9 @@ def _parameters() -> list[Any]:
             if case.second_versions and not case.keeps_old_rules]
 
 
-@pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=8)
+@pytest.mark.seeded
+@pytest.mark.parametrize(("case", "version", "backend"), sample(_parameters(), 3))
+@pytest.mark.slow
 def test_each_cluster_ends_in_its_second_recording(case: Case, version: str, backend: str, tmp_path: Path) -> None:
     with node(backend) as one:
         for name, addresses in case.config["interfaces"].items():

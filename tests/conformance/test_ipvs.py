@@ -24,9 +24,9 @@ from support.drivers.audits import (
     late_changes_explain,
     with_changes,
 )
+from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, tls_api_server
 from support.generators.saved_forms import pack_files
-from support.harness.playbooks import run_playbook
 from support.samples.builders import endpoint_slice, service
 from support.samples.gates import proxy_config
 
@@ -60,7 +60,6 @@ class Saved:
                              "source": source, "in_interface": "eth0"})["summary"]
 
 
-@pytest.mark.sampled(every=7)
 @pytest.mark.parametrize(("name", "version"), [(case.name, version) for case, version in ipvs_recordings()])
 def test_a_recording_is_ok(tmp_path, name, version):
     saved = Saved(tmp_path, name, version)
@@ -90,7 +89,6 @@ def test_each_missing_line_is_named(tmp_path, name, suffix, pattern):
             assert all(one.startswith("default/") for one in names), (line, found)
 
 
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("pattern", "new", "expected"), [
     (r".* 10.96.0.10:80 .*\n", "", {"missing": [WEB]}),
     (r".*:30080 .*\n", "", {"missing": [WEB]}),
@@ -110,7 +108,6 @@ def test_damaged_servers(tmp_path, pattern, new, expected):
     assert alarms(saved.audit()) == expected
 
 
-@pytest.mark.sampled(every=7)
 @pytest.mark.parametrize("name", sorted({case.name for case, version in ipvs_recordings() if version == "1.34"}))
 def test_a_whole_service_that_comes_or_goes_is_another_state_of_the_cluster(tmp_path, name):
     saved = Saved(tmp_path, name)
@@ -197,14 +194,14 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
     with tls_api_server(lists) as server:
         pack_files(tmp_path, {"artifacts/admin.conf": json.dumps(
             KubeContext("", "", server.cluster, "", {"token": TOKEN}).options()["kubeconfig"])})
-        run = run_playbook(tmp_path, "metal.nodenet.verify", nodenet_saves=".").ok()
+        run = drive(tmp_path, "metal.nodenet.verify", nodenet_saves=".").ok()
         assert "1 node: 1 ok" in run.text
         assert "Did you mean" not in run.text
         saved.edit("-w 1", "-w 0")
-        run_playbook(tmp_path, "metal.nodenet.verify", nodenet_saves=".").failed(f"changed: {WEB}")
+        drive(tmp_path, "metal.nodenet.verify", nodenet_saves=".").failed(f"changed: {WEB}")
     assert "-w 0" in (tmp_path / ".nodenet/verify.html").read_text()
-    run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=".", nodenet_cluster_objects=saved.items,
-                 source="10.244.1.9", destination="default/web").failed("Answer: No", "table ipvs", "no real server")
+    drive(tmp_path, "metal.nodenet.explain", nodenet_saves=".", nodenet_cluster_objects=saved.items,
+          source="10.244.1.9", destination="default/web").failed("Answer: No", "table ipvs", "no real server")
 
 
 @pytest.mark.slow

@@ -18,6 +18,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from conformance.cases import Case, all_cases, shared_folder
 from conformance.saved_rules import kube_lines, sorted_rules
+from fuzz.budget import sample
 from support.harness.node import Node, node
 
 #: After the change, two slices contradict each other about an endpoint. By chance, kube-proxy chose the other one than
@@ -95,7 +96,6 @@ def _load(one: Node, case: Case, version: str, second: bool = False) -> None:
 
 @pytest.mark.guarantee(1)
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=8)
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     before = kube_node.saves()
@@ -106,8 +106,9 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
     assert kube_node.saves() == before
 
 
-@pytest.mark.parametrize(("case", "version", "backend"), [one for one in _parameters() if one.values[2] == "nft"])
-@pytest.mark.sampled(every=28)
+@pytest.mark.seeded
+@pytest.mark.parametrize(("case", "version", "backend"),
+                         sample((one for one in _parameters() if one.values[2] == "nft"), 20))
 def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     arguments = module_arguments(case, version, tmp_path)
@@ -123,8 +124,9 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
     assert result["diff"] == []
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-@pytest.mark.parametrize(("case", "version", "backend"), _for_writes())
+@pytest.mark.parametrize(("case", "version", "backend"), sample(_for_writes(), 14))
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
                                                          tmp_path: Path) -> None:
     """The audit shows that a second run changes nothing. Check mode is compared for one version of each cluster."""
@@ -139,8 +141,9 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
         assert kube_lines(kube_node.save(family)) == []
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-@pytest.mark.parametrize(("case", "version", "backend"), _for_writes(second_only=True))
+@pytest.mark.parametrize(("case", "version", "backend"), sample(_for_writes(second_only=True), 8))
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,
                                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)
@@ -153,7 +156,8 @@ def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_n
         assert _written_chains(result, family) == changed
 
 
-@pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True, keeps_old_rules=True))
+@pytest.mark.seeded
+@pytest.mark.parametrize(("case", "version", "backend"), sample(_parameters(second_only=True, keeps_old_rules=True), 2))
 @pytest.mark.slow
 def test_rules_that_kube_proxy_removes_later_are_no_difference(kube_node: Node, case: Case, version: str,
                                                                tmp_path: Path) -> None:
@@ -164,7 +168,8 @@ def test_rules_that_kube_proxy_removes_later_are_no_difference(kube_node: Node, 
     assert kube_node.saves() == before
 
 
-@pytest.mark.parametrize(("case", "version", "backend"), _for_writes(second_only=True, keeps_old_rules=True))
+@pytest.mark.seeded
+@pytest.mark.parametrize(("case", "version", "backend"), sample(_for_writes(second_only=True, keeps_old_rules=True), 1))
 @pytest.mark.slow
 def test_update_of_a_cluster_of_about_1000_endpoints(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
@@ -195,7 +200,7 @@ def test_recordings_have_conntrack_calls() -> None:
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _with_conntrack_calls())
-@pytest.mark.sampled(every=99)
+@pytest.mark.slow
 def test_update_selects_all_flows_that_kube_proxy_deleted(kube_node: Node, case: Case, version: str,
                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)

@@ -95,7 +95,6 @@ def test_a_newer_version_has_only_a_note(tmp_path, mode):
     assert not evidence(findings, "unknown-additions")
 
 
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("mode", "version"), [
     ("iptables", "1.39"), ("nftables", "1.38"), ("nftables", "1.40"), ("ipvs", "1.35"), ("ipvs", "1.39")])
 def test_its_additions_are_named_and_no_drift(tmp_path, mode, version):
@@ -121,7 +120,6 @@ def test_the_rules_of_a_deleted_service_are_still_found(tmp_path, mode):
     assert drift(audit_saved([*remaining, service("other", clusterIP="None")], tmp_path / "node1"))
 
 
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("mode", "suffix", "pattern", "replacement"), [
     ("iptables", "iptables-save", r"-A KUBE-POSTROUTING .*MASQUERADE.*\n", ""),
     ("iptables", "iptables-save", r"(--to-destination \S+):\d+", r"\1:1"),

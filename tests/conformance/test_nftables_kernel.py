@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from conformance.cases import NFT_VERSION, Case, all_cases
 from conformance.saved_rules import used_objects
 from conformance.test_kernel import module_arguments
+from fuzz.budget import sample
 from support.harness.debian_tools import nft_of_image
 from support.harness.node import Node, node
 
@@ -79,7 +80,6 @@ def _assert_recorded(one: Node, case: Case, second: bool = False) -> None:
         assert used_objects(found) == used_objects(recorded)
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("case", _CASES)
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, tmp_path: Path) -> None:
     _load(kube_node, case)
@@ -94,8 +94,9 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
     assert _ruleset(kube_node) == before
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-@pytest.mark.parametrize("case", _CASES)
+@pytest.mark.parametrize("case", sample(_CASES, 2))
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, tmp_path: Path) -> None:
     foreign = _foreign(kube_node)
     assert kube_node.four_ways(lambda: _ruleset(kube_node), **_arguments(case, tmp_path))["changed"]

@@ -13,6 +13,7 @@ import subprocess
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
+from fuzz.budget import sample
 from support.drivers.explain import explain
 from support.drivers.network_audits import alarms_of, audit_states
 from support.samples.calico_clusters import NODES, STATES, assemble, truth_of, warnings_of
@@ -57,9 +58,10 @@ def as_listing(folder, tables):
     path.write_text("".join(lines))
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [NODES[1:2], NODES], ids=["one", "all"])
-@pytest.mark.parametrize("state", HEALTHY)
+@pytest.mark.parametrize("state", [HEALTHY[0], *sample(HEALTHY[1:], 3)])
 def test_few_files_give_no_false_alarm_and_no_yes(state, nodes, tmp_path):
     items = assemble(state, tmp_path)
     for node in nodes:
@@ -70,7 +72,7 @@ def test_few_files_give_no_false_alarm_and_no_yes(state, nodes, tmp_path):
     assert answer(items, tmp_path).word == "unknown"
 
 
-@pytest.mark.sampled(every=7)
+@pytest.mark.slow
 @pytest.mark.parametrize(("state", "node", "code", "also"), [
     ("o08-no-route-to-block", "node1", "no-peer-route", ()), ("i07-no-bird-routes", "node2", "no-peer-route", ()),
     ("o09-no-fdb-entry", "node1", "tunnel-entry", ("neigh.json", "fdb.json")),
@@ -98,7 +100,6 @@ def test_a_damaged_file_is_named_and_neither_hides_nor_invents_an_outage(state, 
 
 
 @pytest.mark.parametrize(("state", "codes"), [("healthy", set()), ("o08-no-route-to-block", {"no-peer-route"})])
-@pytest.mark.sampled(every=2)
 def test_rules_that_were_not_read_are_not_missed(state, codes, tmp_path):
     items = assemble(state, tmp_path)
     for path in (*tmp_path.glob("node1.*-save"), tmp_path / "node1.nft.gz"):

@@ -51,7 +51,7 @@ def check(items, states, folder, node, code, pattern):
     assert any(re.search(pattern, finding.evidence) for finding in answer.findings), answer.findings
 
 
-@pytest.mark.sampled(every=15)
+@pytest.mark.slow
 @pytest.mark.parametrize("state", OUTAGES)
 def test_the_cause_is_named(state, tmp_path):
     check(*load(state, tmp_path), tmp_path, *OUTAGES[state])
@@ -83,7 +83,6 @@ def test_without_the_fdb_the_tunnel_is_unknown(tmp_path):
     assert explain(items, states.get, "shop/cart-1", "10.96.0.81:80").word == "unknown"
 
 
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("state", "suffix", "command"), [
     ("healthy", "sysctl", "sysctl net"), ("o12-vxlan-port-blocked", "nft.gz", "nft list ruleset"),
     ("o08-no-route-to-block", "ip-route.json", "route show"), ("w03-wrong-allowed-ips", "wg-show", "wg show")])

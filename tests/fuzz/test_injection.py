@@ -78,7 +78,6 @@ def show(name: str) -> dict[str, Any]:
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_templates_and_commands_in_objects_are_not_executed(one: Node, tmp_path: Path) -> None:
     marker = tmp_path / "pwned"
     texts = attacks(marker)

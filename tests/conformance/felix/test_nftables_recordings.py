@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     service_loop_block,
 )
 from conformance.felix.test_recordings import Recording, recorded_node
+from fuzz.budget import sample
 from support.drivers.calico import MODULES, everything, run
 from support.harness.debian_tools import nft_of_image
 from support.harness.node import node
@@ -67,7 +68,7 @@ def load(target, recording):
 
 
 @every_recording
-@pytest.mark.sampled(every=12)
+@pytest.mark.slow
 def test_audit_of_the_recorded_state_reports_nothing(felix_node, recording):
     load(felix_node, recording)
     for module in MODULES:
@@ -78,7 +79,6 @@ def test_audit_of_the_recorded_state_reports_nothing(felix_node, recording):
 
 
 @every_recording
-@pytest.mark.sampled(every=12)
 def test_the_saved_ruleset_alone_has_no_difference(recording, tmp_path):
     (tmp_path / "node1.nft").write_text(recording.text("nft"))
     with node() as machine:
@@ -106,9 +106,10 @@ def without_id_of_block_jump(content):
     return {key: [TO_BLOCK.sub(r"\1", line) for line in lines] for key, lines in content.items()}
 
 
-@pytest.mark.parametrize(("recording", "order"), [
+@pytest.mark.seeded
+@pytest.mark.parametrize(("recording", "order"), sample([
     pytest.param(recording, order, id=f"{recording.folder.name}-{index}")
-    for index, (recording, order) in enumerate(zip(RECORDINGS.values(), ORDERS[::2]))])
+    for index, (recording, order) in enumerate(zip(RECORDINGS.values(), ORDERS[::2]))], 3))
 @pytest.mark.slow
 def test_an_empty_node_gets_our_part_of_the_recording_in_any_order(felix_node, recording, order):
     for module in order:

@@ -44,7 +44,7 @@ def preview_of(name, folder):
 
 
 @pytest.mark.parametrize("name", LINES)
-@pytest.mark.sampled(every=5)
+@pytest.mark.slow
 def test_what_breaks_has_a_line_and_nothing_else_is_red(name, tmp_path):
     case, report = preview_of(name, tmp_path)
     pattern, is_red = LINES[name]

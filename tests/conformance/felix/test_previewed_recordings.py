@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview imp
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips
 from conformance.felix import test_nftables_recordings as nftables
 from conformance.felix import test_recordings as iptables
+from fuzz.budget import sample
 from support.readers.calico_nftables import blocks, our_part
 
 CALICO = [name for name in MODULES if name != "kube_nat_chains"]
@@ -68,8 +69,9 @@ def without_ids(lines):
     return Counter(re.sub(r"cali:[\w-]{16}", "", line) for line in lines.elements())
 
 
-@pytest.mark.parametrize(("old", "new"), _pairs([param.values[0] for param in iptables._recordings()]))
-@pytest.mark.sampled(every=64)
+@pytest.mark.seeded
+@pytest.mark.parametrize(("old", "new"), sample(_pairs([param.values[0] for param in iptables._recordings()]), 6))
+@pytest.mark.slow
 def test_in_iptables(old, new, tmp_path):
     with iptables.recorded_node(old.config["interfaces"]) as host:
         iptables.load(host, old)
@@ -86,8 +88,9 @@ def test_in_iptables(old, new, tmp_path):
     assert not without_ids(missing) - renumbered
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-@pytest.mark.parametrize(("old", "new"), _pairs(list(nftables.RECORDINGS.values())))
+@pytest.mark.parametrize(("old", "new"), sample(_pairs(list(nftables.RECORDINGS.values())), 3))
 def test_in_nftables(old, new, tmp_path):
     """The modules write the second recording's rules, as ``test_nftables_recordings.py`` shows."""
     with iptables.recorded_node(old.config["interfaces"]) as host:

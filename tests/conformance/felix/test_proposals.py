@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from conformance.felix.test_recordings import WITH_IPV6, WRITTEN_TWICE, Recording, assert_recorded, recorded_node
+from fuzz.budget import sample
 from support.drivers.calico import run
 from support.drivers.proposals import proposed
 
@@ -37,10 +38,11 @@ def _identity(item: dict[str, Any]) -> tuple[str, ...]:
     return item["kind"], item["metadata"]["name"], item.get("spec", {}).get("cidr", "")
 
 
-@pytest.mark.parametrize(("old", "new"), [
+@pytest.mark.seeded
+@pytest.mark.parametrize(("old", "new"), sample([
     pytest.param(old, new, id=f"{old.folder.name}-to-{new.folder.name}")
-    for old, new in zip(_RECORDINGS, [*_RECORDINGS[1:], *_RECORDINGS[:1]])])
-@pytest.mark.sampled(every=32)
+    for old, new in zip(_RECORDINGS, [*_RECORDINGS[1:], *_RECORDINGS[:1]])], 5))
+@pytest.mark.slow
 def test_a_proposal_renders_the_recorded_rules(old: Recording, new: Recording, tmp_path: Path) -> None:
     old_objects, new_objects = _objects(old, tmp_path), _objects(new, tmp_path)
     # The old objects have been applied with kubectl, too. So the fields that the new ones lack are removed.

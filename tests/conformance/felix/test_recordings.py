@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, floating_ip, service_loop_block
 from conformance.cases import shared_folder
 from conformance.saved_rules import read_rules
+from fuzz.budget import sample
 from support.drivers.calico import MODULES, run, sets, without_kernel_choices
 from support.harness.node import Node, node
 from support.samples.felix_iptables import syntax
@@ -83,6 +84,14 @@ def _recordings(second: bool = False) -> list[Any]:
                 if version[:-2] not in names and (not second or f"{version}.2" in names):
                     found[f"{folder.name}-{version}"] = Recording(folder, version)
     return [pytest.param(recording, id=name) for name, recording in found.items()]
+
+
+def _of_each_version() -> list[Any]:
+    """Return one recording of each version, and all in ``make fuzz``."""
+    by_version: dict[str, list[Any]] = {}
+    for recording in _recordings():
+        by_version.setdefault(recording.values[0].version, []).append(recording)
+    return [recording for recordings in by_version.values() for recording in sample(recordings, 1)]
 
 
 def _updates() -> list[Any]:
@@ -166,14 +175,14 @@ def assert_recorded(one: Node, recording: Recording, second: bool = False) -> No
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=8)
+@pytest.mark.slow
 def test_audit_of_the_recorded_state_reports_nothing(felix_node: Node, recording: Recording, tmp_path: Path) -> None:
     load(felix_node, recording)
     assert run(felix_node, check=True, **recording.arguments(tmp_path)) == {}
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=16)
+@pytest.mark.slow
 def test_saved_files_have_no_difference_on_another_machine(recording: Recording, tmp_path: Path) -> None:
     for name, suffix in (("v4.rules", "iptables-save"), ("v6.rules", "ip6tables-save"), ("ipset", "ipset-save")):
         (tmp_path / f"{recording.config['node']}.{suffix}").write_text(recording.text(name))
@@ -185,8 +194,10 @@ def test_saved_files_have_no_difference_on_another_machine(recording: Recording,
             assert result["diff"] == []
 
 
-@pytest.mark.parametrize("recording", [one for one in _recordings() if one.values[0].folder.name != WRITTEN_TWICE])
-@pytest.mark.sampled(every=32)
+@pytest.mark.seeded
+@pytest.mark.parametrize("recording", sample(
+    (one for one in _recordings() if one.values[0].folder.name != WRITTEN_TWICE), 8))
+@pytest.mark.slow
 def test_apply_to_an_empty_node_gives_the_recorded_state(felix_node: Node, recording: Recording,
                                                          tmp_path: Path) -> None:
     arguments = recording.arguments(tmp_path)
@@ -204,8 +215,9 @@ def test_update_gives_the_second_state(felix_node: Node, recording: Recording, t
     assert_recorded(felix_node, recording, second=True)
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-@pytest.mark.parametrize(("old", "recording"), _updates())
+@pytest.mark.parametrize(("old", "recording"), sample(_updates(), 5))
 def test_update_from_another_recorded_state(felix_node: Node, old: Recording, recording: Recording,
                                             tmp_path: Path) -> None:
     load(felix_node, old)
@@ -221,7 +233,8 @@ def test_update_from_another_recorded_state(felix_node: Node, old: Recording, re
     assert run(felix_node, **arguments) == {}
 
 
-@pytest.mark.parametrize("recording", _recordings())
+@pytest.mark.seeded
+@pytest.mark.parametrize("recording", _of_each_version())
 @pytest.mark.slow
 def test_removal_finds_what_every_version_wrote(felix_node: Node, recording: Recording) -> None:
     load(felix_node, recording)

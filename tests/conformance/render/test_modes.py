@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
 from conformance.cases import Case, all_cases, cluster_for, local_addresses, nft_options_for
+from fuzz.budget import sample
 
 #: Early filter chains drop some connections of the node that iptables mode delivers.
 VERSIONS = [name for name, one in PROXY_VERSIONS.items() if one.nftables_mode and not one.nftables_early_filters]
@@ -21,9 +22,10 @@ NO_RULES = {table: Table(dict.fromkeys(chains, ()), dict.fromkeys(chains, "ACCEP
             for table, chains in BUILT_IN.items()}
 
 
+@pytest.mark.seeded
 @pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("case", [pytest.param(case, id=case.name) for case in all_cases()])
-@pytest.mark.sampled(every=25)
+@pytest.mark.parametrize("case", sample([pytest.param(case, id=case.name) for case in all_cases()], 6))
+@pytest.mark.slow
 def test_without_other_rules_no_connection_changes(case: Case, family: str) -> None:
     addresses = Addresses.of(family, {"eth0": [one for one in local_addresses(case) if family_of(one) == family]})
     for version in VERSIONS:

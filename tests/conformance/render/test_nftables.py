@@ -53,7 +53,6 @@ def test_there_are_recordings() -> None:
     assert any(one.values[2] for one in _CASES)
 
 
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize("case", [pytest.param(case, id=case.name) for case in all_cases()])
 def test_a_trace_can_evaluate_the_rules_of_all_versions(case: Case) -> None:
     for version in [name for name, one in PROXY_VERSIONS.items() if one.nftables_mode]:

@@ -67,7 +67,6 @@ def _delivers(change: Mapping[str, Any]) -> bool:
 
 
 @pytest.mark.parametrize(("case", "family"), _cases(second=False))
-@pytest.mark.sampled(every=5)
 def test_both_modes_deliver_the_same_connections(case: Case, family: str) -> None:
     cluster, options = cluster_for(case, NFT_VERSION), _options(case)
     table = desired_table(cluster, options, family)[0]
@@ -81,7 +80,7 @@ def test_both_modes_deliver_the_same_connections(case: Case, family: str) -> Non
 
 
 @pytest.mark.parametrize(("case", "family"), _cases(second=True))
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 def test_a_part_of_the_table_is_sufficient_for_a_comparison(case: Case, family: str) -> None:
     before, after = (desired_table(cluster_for(case, NFT_VERSION, second), _options(case), family)[0]
                      for second in (False, True))

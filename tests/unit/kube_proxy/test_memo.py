@@ -49,7 +49,6 @@ def _change(pick: Random, items: dict[str, dict[str, Any]]) -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-@pytest.mark.sampled(every=5)
 def test_results_are_reused_only_if_nothing_has_changed(seed: int) -> None:
     pick = Random(seed)
     memo, items = Memo(), {}  # type: tuple[Memo, dict[str, dict[str, Any]]]

@@ -230,7 +230,6 @@ def test_the_options_of_all_modules_are_documented_as_they_are() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 @pytest.mark.parametrize("module", ["kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block"])
 def test_a_page_of_ansible_doc_is_short_and_opens_with_what_a_task_does(module: str) -> None:
     page = subprocess.run(["ansible-doc", f"metal.nodenet.{module}"], stdin=subprocess.DEVNULL, capture_output=True,

@@ -97,7 +97,6 @@ def _error(state: Kernel, block: list[str]) -> str | None:
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-@pytest.mark.sampled(every=5)
 def test_model_and_tools_accept_the_same_inputs_with_the_same_result(real: Node, seed: int) -> None:
     real.load("ipv4", EMPTY, flush=True)
     for model, text in _inputs(seed):

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Packets
+from fuzz.budget import sample_size
 from support.fakes.neighbours import FIREWALLS
 
 RULES = sorted({line.strip() for path in FIREWALLS.glob("*.nft") for line in path.read_text().splitlines()
@@ -31,7 +32,8 @@ SETS = {"blocked": NftSet(SET, (), {f"192.0.2.{n}": "" for n in range(12)}),
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.seeded
+@pytest.mark.parametrize("seed", range(sample_size(3, 30)))
 def test_damaged_rules(seed):
     chance = random.Random(seed)
     for _round in range(1000):

@@ -80,7 +80,7 @@ def reported(shares, source):
 
 
 @pytest.mark.parametrize("seed", range(sample_size(10, 40)))
-@pytest.mark.sampled(every=42)
+@pytest.mark.slow
 @pytest.mark.seeded
 def test_it_agrees_with_traces_of_all_packets_on_all_interfaces(seed):
     rng = random.Random(seed)
@@ -118,7 +118,7 @@ def compared(change, **size):
      "unused addresses and ports of the blocked range 10.96.0.0/12 from other hosts: forwarded → dropped"),
     ("endpoint", "10.97.0.1:80 from anywhere: 10.244.2.1:8000 50 %, 10.244.2.2:8000 50 % → "
                  "10.244.2.2:8000 50 %, 10.244.9.9:8000 50 %")])
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 def test_a_change_beside_a_real_felix(change, text):
     traffic, steps = compared(change)
     assert (traffic["complete"], traffic["changes"][-1]["text"]) == (True, text)

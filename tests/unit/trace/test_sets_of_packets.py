@@ -40,7 +40,6 @@ def matched(rules: RuleSet, end: End) -> str:
                     for table, chain, position in steps(end) if position)
 
 
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize("version", [4, 6])
 @pytest.mark.parametrize("seed", range(5))
 def test_random_rules(version: int, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:

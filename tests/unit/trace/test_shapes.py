@@ -112,8 +112,8 @@ def rows_with_steps(mode, states):
 
 
 @pytest.mark.seeded
-@pytest.mark.sampled(every=5)
-@pytest.mark.parametrize("seed", range(sample_size(2 * len(FOREIGN), 1000)))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(sample_size(len(FOREIGN), 1000)))
 def test_the_result_is_that_of_the_full_comparison(seed, monkeypatch):
     random, (mode, family) = Random(seed), DATAPLANES[seed % len(DATAPLANES)]
     usual, other = random.choice([0, 0, 1, 2, 4, 5, 6]), random.randrange(8)
@@ -136,7 +136,7 @@ def test_the_result_is_that_of_the_full_comparison(seed, monkeypatch):
     assert quick == rows_with_steps(mode, states)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "family"), DATAPLANES)
 def test_more_services_of_one_kind_need_no_more_traces(mode, family):
     def steps(count):
@@ -169,8 +169,8 @@ def with_floating_ips(lists, foreign=""):
 
 
 @pytest.mark.seeded
-@pytest.mark.sampled(every=3)
-@pytest.mark.parametrize("seed", range(sample_size(3 * len(ABOUT_PORTS), 500)))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(sample_size(2 * len(ABOUT_PORTS), 500)))
 def test_floating_ips_with_other_ports_have_the_result_of_the_full_comparison(seed, monkeypatch):
     random = Random(seed)
     ports = [random.choice([random.randrange(18, 30), random.randrange(1000, 1050)]) for _number in range(10)]

@@ -63,7 +63,6 @@ def _damaged(table: NftTable) -> Iterator[tuple[object, NftTable | None]]:
 
 
 @pytest.mark.parametrize("spec", _SPECS)
-@pytest.mark.sampled(every=5)
 def test_endpoints_and_services_come_and_go(version: str, spec: str) -> None:
     tables = [_table(version, spec, pods) for pods in (None, [], _PODS[:1], _PODS[1:], _PODS)]
     flushed = dict.fromkeys(tables[-1].chains, NftChain())
@@ -73,7 +72,6 @@ def test_endpoints_and_services_come_and_go(version: str, spec: str) -> None:
 
 
 @pytest.mark.parametrize("spec", _SPECS)
-@pytest.mark.sampled(every=4)
 def test_damage_is_no_older_state(version: str, spec: str) -> None:
     for old, new in ((_PODS, _PODS), (_PODS[:2], _PODS), (_PODS[1:], _PODS), ([], []), ([], _PODS)):
         desired = _table(version, spec, new)

@@ -40,7 +40,7 @@ def _tables(real: Node) -> Tables:
 
 
 @pytest.mark.parametrize("seed", range(12))
-@pytest.mark.sampled(every=5)
+@pytest.mark.slow
 def test_plan_and_undo_have_the_same_result_on_a_kernel_and_in_the_model(real: Node, seed: int) -> None:
     case = random_case(Random(seed))
     real.load("ipv4", EMPTY, flush=True)
@@ -69,7 +69,7 @@ def _is_exact(seed: int) -> bool:
 
 
 @pytest.mark.parametrize("seed", [*range(10), *islice(filter(_is_exact, range(1000)), 20)])
-@pytest.mark.sampled(every=5)
+@pytest.mark.slow
 def test_expected_save_matches_only_the_planned_state(real: Node, seed: int) -> None:
     pick = Random(seed)
     case = random_case(pick)

@@ -102,7 +102,6 @@ def test_chains_without_a_group_change_together() -> None:
 
 
 @pytest.mark.parametrize("seed", range(60))
-@pytest.mark.sampled(every=5)
 def test_each_service_has_either_its_old_or_its_new_rules_after_every_step(seed: int) -> None:
     """This holds while a plan is applied, completely or in part, and while it is undone."""
     pick = Random(seed)
@@ -122,7 +121,6 @@ def test_each_service_has_either_its_old_or_its_new_rules_after_every_step(seed:
 
 
 @pytest.mark.parametrize("seed", range(60))
-@pytest.mark.sampled(every=5)
 def test_a_long_chain_is_replaced_in_parts_without_mixing_old_and_new_rules(seed: int,
                                                                             monkeypatch: pytest.MonkeyPatch) -> None:
     """While OUR-ALL has old and new rules, the first one that matches an address decides."""

@@ -173,7 +173,6 @@ def test_no_secret_is_exported_and_the_rules_are_the_same(tmp_path, seed):
 
 @pytest.mark.parametrize("path", sorted((TOP / "tests/conformance/calico_clusters").glob("*/cluster.json")),
                          ids=lambda path: path.parent.name)
-@pytest.mark.sampled(every=6)
 def test_a_recorded_cluster_keeps_what_modules_and_audits_read(tmp_path, path):
     full = load_cluster([str(path)])
     reduced = exported(tmp_path, full)

@@ -41,7 +41,6 @@ def previewed(objects, mode="iptables", node=None):
 
 @pytest.mark.parametrize(("mode", "services", "endpoints"), [
     ("iptables", 3, 0), ("iptables", 10, 100), ("iptables", 30, 100), ("nftables", 30, 100)])
-@pytest.mark.sampled(every=4)
 def test_leaving_out_services_changes_no_result(mode, services, endpoints):
     """With 1000 endpoints, the new one makes the cluster large. The new Service shares an address with the last."""
     before = cluster(services, endpoints)

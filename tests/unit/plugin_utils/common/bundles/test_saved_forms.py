@@ -95,7 +95,6 @@ def test_skipped_files_and_mistyped_kinds_are_named(tmp_path):
     assert "objects of the kind 'service' are skipped. Did you mean Service?" in warnings
 
 
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("suffix", "text"), [
     ("iptables-save", SAVE), ("iptables-save", COMMANDS), ("ipset-save", SETS), ("nft", LISTING),
     ("ipset-save", "create a hash:net\nadd a 10.0.0.0/8\n")], ids=range(5))

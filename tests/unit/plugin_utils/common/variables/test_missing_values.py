@@ -46,7 +46,6 @@ def in_node(module, **values):
 
 
 @pytest.mark.parametrize(("module", "option", "variable"), LIST_OPTIONS)
-@pytest.mark.sampled(every=5)
 def test_module_roles_and_audit_agree_on_each_list(module, option, variable):
     def of_module(values):
         return task_options(module, dict(zip([option], values.values())), variables()).values
