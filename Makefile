@@ -7,6 +7,8 @@ VENV ?= .venv
 PYTHON ?= python3
 # Variables of single commands, see "make help"
 AREA ?=
+CHECKS ?= fast,slow,scenarios
+PARTS ?=
 PART ?= 1/1
 SCENARIO ?=
 TESTS ?=
@@ -50,8 +52,9 @@ help:
 	@echo "                Run one area: AREA=write, change, follow or diagnose"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
 	@echo "                Run some: AREA=write,change. \"make slow-sample\" runs those of CI"
-	@echo "make lint       Run all static checks: style, types, documentation, build"
-	@echo "make test-all   Run all areas, platforms and versions: not vm, fuzz and bench. Many hours, needs root and micromamba"
+	@echo "make lint       Run all static checks: style, types, documentation. Run some: CHECKS=fast,slow,scenarios"
+	@echo "make test-all   Run what a release needs besides .ci/run. It resumes. Hours, needs root and micromamba"
+	@echo "                Run some: PARTS=scenarios,platforms,mutations,lab,versions"
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
@@ -96,11 +99,11 @@ slow-sample:
 	@$(TOP)/tests/tools/check.sh sample $(AREA)
 
 test-all:
-	@$(TOP)/.ci/run all
+	@$(TOP)/.ci/run all $(subst $(COMMA), ,$(PARTS))
 
 lint:
 	@$(TOP)/tests/tools/setup.sh lint
-	@$(TOP)/tests/tools/check.sh lint
+	@$(TOP)/tests/tools/check.sh lint $(subst $(COMMA), ,$(CHECKS))
 
 molecule:
 	@$(TOP)/tests/tools/setup.sh slow

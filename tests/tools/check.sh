@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs checks and tests in sections, and stops at the first section that fails.
 #
-#   check.sh lint           all static checks
+#   check.sh lint CHECKS    static checks: fast, slow or scenarios
 #   check.sh demo           the demo
 #   check.sh test [AREAS]   the fast static checks, and the tests that are not marked as slow. AREAS: like write,change
 #   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests
@@ -30,31 +30,34 @@ fi
 fast_checks() {
     section 'ruff: style and likely mistakes in Python files'
     ruff check --output-format concise .
-    # Each check uses one core, so the longest ones run beside the others.
-    (for pages in role plugin findings; do python "tests/tools/${pages}_docs.py" --check; done) >"$work/pages" 2>&1 &
-    pages_process=$!
+    # Each check uses one core, so the longest one runs beside the others.
     # It checks the plugins by their names in the collection, which they use to import each other.
     (cd "$VENV/collections" && MYPYPATH=. exec mypy --config-file "$top/pyproject.toml" --cache-dir "$top/.mypy_cache" \
         -p ansible_collections.metal.nodenet.plugins) >"$work/mypy" 2>&1 &
     mypy_process=$!
-    section 'vermin: code for nodes runs with Python 3.9'
-    vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules \
-        playbooks/molecule/containers/files/packets.py playbooks/molecule/containers/files/rules.py
+    section 'role_docs.py, plugin_docs.py, findings_docs.py: the generated pages are up to date'
+    for pages in role plugin findings; do python "tests/tools/${pages}_docs.py" --check; done
     section 'yamllint: style of YAML files'
     yamllint --strict .
-    section 'role_docs.py, plugin_docs.py, findings_docs.py: the generated pages are up to date'
-    wait "$pages_process" || { cat "$work/pages"; exit 1; }
     section 'mypy: types in plugins/'
     wait "$mypy_process" || { cat "$work/mypy"; exit 1; }
     cat "$work/mypy"
 }
 
+# ansible-lint starts Ansible for each playbook, which would compile the collection each time. yamllint has already run.
+lint_ansible() { PYTHONPATH=$top/tests/support/site ansible-lint --nocolor --skip-list yaml "$@"; }
+
 slow_checks() {
+    section 'vermin: code for nodes runs with Python 3.9'
+    vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules \
+        playbooks/molecule/containers/files/packets.py playbooks/molecule/containers/files/rules.py
     section 'complexity.py: no new or grown function is above the complexity 15'
     python tests/tools/complexity.py
     section 'ansible-lint: playbooks, roles and metadata'
-    # It starts Ansible for each playbook, which would compile the collection each time.
-    PYTHONPATH=$top/tests/support/site ansible-lint --nocolor
+    lint_ansible --exclude molecule/ tests/
+    section 'ansible-playbook: the syntax of the scenarios'
+    mapfile -t playbooks < <(grep -l '^- name:' molecule/*/*.yml)
+    ansible-playbook --syntax-check -i molecule/inventory "${playbooks[@]}"
     section 'ansible-test: sanity tests of the plugins'
     tests/tools/sanity.sh plugins
     section 'antsibull-docs: documentation of plugins and roles'
@@ -66,6 +69,11 @@ slow_checks() {
     antsibull-changelog lint
     section 'mutate.py: the faults of "make mutations" fit the code'
     python tests/tools/mutate.py --check
+}
+
+scenarios_checks() {
+    section 'ansible-lint: the playbooks of scenarios and tests'
+    lint_ansible --exclude playbooks/ roles/
 }
 
 # ---- the built collection ----
@@ -98,7 +106,7 @@ select_areas() {
     areas=("${names[@]/#/--area=}")
 }
 
-# Tests wait for the kernel now and then, so run more processes than there are cores.
+# run_pytest PROCESSES OPTION...: tests wait for the kernel now and then, so run more processes than there are cores.
 # Their namespaces and files are in memory. That is faster, and leaves nothing behind.
 run_pytest() {
     mkdir -p /run/netns
@@ -106,15 +114,12 @@ run_pytest() {
     # shellcheck disable=SC2016  # for the inner shell
     TMPDIR=$work unshare --mount --propagation slave sh -ec 'mount -t tmpfs tmpfs "$TMPDIR"
         mount -t tmpfs -o mode=755 tmpfs /run/netns; mount -t tmpfs -o mode=700 tmpfs /run/nodenet; exec "$@"' sh \
-        pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 -o tmp_path_retention_policy=none "${areas[@]}" "$@"
+        pytest -n "$1" --dist worksteal --durations 15 -o tmp_path_retention_policy=none "${areas[@]}" "${@:2}"
 }
 
 case $what in
     lint)
-        fast_checks
-        slow_checks
-        section 'ansible-galaxy: the collection builds and installs'
-        install_collection
+        for checks in "${@:2}"; do "${checks}_checks"; done
         ;;
     demo)
         unshare --mount --net --pid --fork --kill-child --mount-proc python tests/tools/demo/run.py
@@ -126,7 +131,7 @@ case $what in
         pytest -n "$(nproc)" --dist worksteal "${areas[@]}" -m 'not slow' tests/unit tests/conformance/render
         # These fork for each run of a module, which is faster without the unit tests in memory.
         section 'pytest: the other tests that are not marked as slow'
-        run_pytest -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
+        run_pytest $(($(nproc) + 1)) -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
         ;;
     slow)
         select_areas "${@:2}"
@@ -136,12 +141,12 @@ case $what in
             as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
         section 'pytest: slow tests'
-        run_pytest -m slow tests
+        run_pytest $(($(nproc) + 2)) -m slow tests
         ;;
     sample)
         select_areas "${@:2}"
         section 'pytest: the slow tests of CI'
-        run_pytest --sample -m slow tests
+        run_pytest $(($(nproc) + 2)) --sample -m slow tests
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

@@ -2,7 +2,7 @@
 # Runs all tests of "ansible-test sanity" on this checkout.
 #
 #   sanity.sh [OPTION...]   all files. The options are those of ansible-test
-#   sanity.sh plugins       the plugins, the commands that they load late, and the metadata
+#   sanity.sh plugins       the plugins and the metadata, without the tests that repeat another check of make lint
 #
 # ansible-test requires a git repository whose path ends in ansible_collections/metal/nodenet, so the script creates a
 # copy with the files that git tracks or would add. $VENV/ansible-test keeps the virtual environments of the tests.
@@ -44,9 +44,9 @@ version=$(python -c 'import sys; print("%d.%d" % sys.version_info[:2])')
 command -v shellcheck >/dev/null || { echo 'shellcheck is not installed' >&2; exit 1; }
 sanity=(ansible-test sanity --color no --requirements --python "$version")
 if [ "${1:-}" = plugins ]; then
-    mapfile -t files < <(git ls-files ':(glob)plugins/*/*.py' ':(exclude,glob)plugins/*_utils/*.py' \
-        ':(glob)plugins/module_utils/commands/*.py' meta)
-    "${sanity[@]}" "${files[@]}"
+    mapfile -t files < <(git ls-files ':(glob)plugins/*/*.py' ':(exclude,glob)plugins/*_utils/*.py' meta)
+    # ruff and mypy cover the first two, and antsibull-docs the others. Each would install its own packages.
+    "${sanity[@]}" --skip-test={pep8,pylint,ansible-doc,yamllint} "${files[@]}"
 else
     "${sanity[@]}" "$@"
 fi

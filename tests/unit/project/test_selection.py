@@ -101,59 +101,80 @@ def test_each_guarantee_has_a_fast_test_that_contributors_can_find() -> None:
     assert {(int(number), path, name) for number, path, name in rows} == tests
 
 
-def _ci(top: Path, *arguments: str, minute: int = 0, failing: str = "nothing"):
-    """Run a copy of .ci/run with a make that only records its arguments. Return the process and the records."""
+@pytest.fixture
+def checkout(tmp_path) -> Path:
+    """A repository with .ci/run, and with a make that only records its arguments."""
     for path in (".ci/run", "tests/tools/sections.sh", "tests/tools/versions.sh", "tests/sanity/ignore-2.18.txt"):
-        (top / path).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(TOP / path, top / path)
-    (top / "molecule/fleet").mkdir(parents=True)
-    (top / "molecule/fleet/molecule.yml").touch()
-    (top / "make").write_text(f'#!/bin/sh\necho "$*" >>{top}/calls\necho "$NODENET_NO_PATCHES" >{top}/switch\n'
-                              f'[ "$1" != {failing} ]\n')
-    (top / "make").chmod(0o755)
-    environment = {**os.environ, "PATH": f"{top}:{os.environ['PATH']}", "SECONDS": str(minute * 60)}
-    done = subprocess.run(["bash", top / ".ci/run", *arguments], env=environment, capture_output=True, text=True,
-                          check=False)
-    return done, (top / "calls").read_text().splitlines()
+        (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(TOP / path, tmp_path / path)
+    (tmp_path / ".venv").mkdir()
+    (tmp_path / ".gitignore").write_text(".venv\n")
+    (tmp_path / ".venv/make").write_text('#!/bin/sh\necho "$*" >>.venv/calls\n[ "$*" != "$FAILING" ]\n')
+    (tmp_path / ".venv/make").chmod(0o755)
+    subprocess.run(["git", "init", "--quiet"], cwd=tmp_path, check=True)
+    _commit(tmp_path)
+    return tmp_path
 
 
-def _listed():
-    return set(re.findall(r"make (.*)", subprocess.check_output([TOP / ".ci/run", "--list"], text=True))) | {"setup"}
+def _commit(top: Path) -> None:
+    subprocess.run("git add --all && git -c user.name=test -c user.email=test commit --quiet --allow-empty -m test",
+                   shell=True, cwd=top, check=True)
 
 
-@pytest.mark.parametrize("minute", [0, 600])
-def test_ci_runs_the_same_commands_however_late_it_is(tmp_path, minute) -> None:
-    done, calls = _ci(tmp_path, minute=minute)
-    assert (done.returncode, set(calls)) == (0, _listed())
-    for name in ("kube_nat", "calico_masq", "service_loop_block"):
-        assert f"molecule STEPS=converge,idempotence,verify SCENARIO={name}" in calls
-    assert "molecule SCENARIO=floating_ip" in calls
-    assert "lab TESTS=tests/lab/test_month.py" in calls
+def _ci(top: Path, *arguments: str, failing: str = "") -> tuple[int, list[str]]:
+    """Return the exit code of .ci/run, and its commands except ``make setup``."""
+    (top / ".venv/calls").write_text("")
+    environment = {**os.environ, "PATH": f"{top}/.venv:{os.environ['PATH']}", "VENV": ".venv", "FAILING": failing}
+    done = subprocess.run(["bash", top / ".ci/run", *arguments], env=environment, capture_output=True, check=False)
+    return done.returncode, sorted(call for call in (top / ".venv/calls").read_text().splitlines() if call != "setup")
 
 
-def test_the_tests_that_ci_names_exist() -> None:
-    named = re.findall(r"TESTS=([\w/.]+)(?:::(\w+))?", " ".join(_listed()))
+def _listed(*arguments: str) -> list[str]:
+    listing = subprocess.check_output([TOP / ".ci/run", "--list", *arguments], text=True)
+    return sorted(re.findall(r"make (.*)", listing))
+
+
+def test_each_run_of_ci_has_all_its_commands(checkout) -> None:
+    assert _ci(checkout) == _ci(checkout) == (0, _listed())
+    assert {"test", "slow-sample", "lint CHECKS=slow", "demo", "molecule SCENARIO=floating_ip"} <= {*_listed()}
+
+
+@pytest.mark.parametrize("failing", ["slow-sample", "demo", "lint CHECKS=slow"])
+def test_ci_fails_if_a_step_fails(checkout, failing) -> None:
+    assert _ci(checkout, failing=failing) == (1, _listed())
+
+
+def test_the_tests_and_scenarios_that_ci_names_exist() -> None:
+    commands = " ".join([*_listed(), *_listed("all")])
+    named = re.findall(r"TESTS=([\w/.]+)(?:::(\w+))?", commands)
     assert named and all(f"def {function or 'test_'}" in (TOP / file).read_text() for file, function in named)
+    scenarios = {path.parent.name for path in TOP.glob("molecule/*/molecule.yml")}
+    assert set(re.findall(r"SCENARIO=(\w+)", commands)) == scenarios - {"default"}
 
 
-@pytest.mark.parametrize("failing", ["slow-sample", "acceptance", "lint", "molecule"])
-def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
-    done, calls = _ci(tmp_path, failing=failing)
-    assert (done.returncode, set(calls)) == (1, _listed())
+def test_a_release_repeats_no_command_of_each_commit_and_has_each_platform() -> None:
+    assert not {*_listed()} & {*_listed("all")}
+    platforms = {tuple(re.findall(r"(?:RELEASE|BACKEND)=(\w+)", command)) for command in _listed("all", "platforms")}
+    assert platforms == {(*release, *backend) for release in ([], ["bullseye"], ["trixie"])
+                         for backend in ([], ["legacy"])}
 
 
-def test_the_run_of_everything_has_all_slow_tests_once_and_no_patches(tmp_path) -> None:
-    done, calls = _ci(tmp_path, "all")
-    assert (tmp_path / "switch").read_text() == "1\n"
-    assert (done.returncode, [call for call in calls if call.startswith("slow")]) == (0, ["slow"])
-    assert {"versions STEPS=sanity-2.18", "versions STEPS=short", "molecule SCENARIO=fleet", "mutations",
-            "acceptance"} <= set(calls)
+def test_a_part_resumes_only_for_the_same_files(checkout) -> None:
+    commands = _listed("all", "mutations")
+    assert _ci(checkout, "all", "mutations", failing=commands[1]) == (1, commands)
+    assert _ci(checkout, "all", "mutations") == (0, [commands[1]])
+    assert _ci(checkout, "all", "mutations") == (0, [])
+    (checkout / "new").touch()
+    assert _ci(checkout, "all", "mutations") == (0, commands)
+    _commit(checkout)
+    assert _ci(checkout, "all", "mutations") == (0, commands)
 
 
-def test_ci_refuses_an_unknown_argument() -> None:
-    done = subprocess.run([TOP / ".ci/run", "--list", "2026-03-01"], capture_output=True, text=True, check=False)
+@pytest.mark.parametrize("arguments", [["2026-03-01"], ["all", "lab", "vm"]])
+def test_ci_refuses_an_unknown_argument(arguments) -> None:
+    done = subprocess.run([TOP / ".ci/run", "--list", *arguments], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (2, "")
-    assert "not 2026-03-01" in done.stderr
+    assert f"not {arguments[-1]}" in done.stderr
 
 
 def test_the_tests_that_make_versions_names_exist():
