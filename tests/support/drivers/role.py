@@ -26,11 +26,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import pytest
+from ansible.release import __version__ as ansible_version
+
+from support.harness.ansible_cli import run_ansible
 from support.harness.fleet import SETTINGS, Fleet
 from support.harness.playbooks import PlaybookRun
 
 #: What a hook can return instead of a result: the connection breaks, or the controller is killed.
 UNREACHABLE, KILLED = "unreachable", "killed"
+#: The driver uses private names of this version. With another one, as in ``make versions``, each run is a play.
+_KNOWS_ANSIBLE = ansible_version.startswith("2.19.")
 
 
 @dataclass
@@ -75,14 +81,20 @@ class DrivenRun(PlaybookRun):
 
 
 def drive(folder: Path, playbook: str, *options: str, environment: Mapping[str, str] | None = None,
-          namespace: str = "", before: Hook | None = None, after: Hook | None = None, **variables: Any) -> DrivenRun:
-    """Run a playbook with ``folder/inventory.yml``. ``variables`` become extra variables.
+          namespace: str = "", before: Hook | None = None, after: Hook | None = None,
+          inventory: str = "inventory.yml", **variables: Any) -> DrivenRun:
+    """Run a playbook with an inventory in ``folder``. ``variables`` become extra variables.
 
     ``before`` gets each execution before the node does, and a fault keeps it from the node. ``after`` gets it with its
     result, and a fault replaces that answer. ``namespace``: the network namespace of the controller.
     """
-    argv = ["ansible-playbook", "-i", str(folder / "inventory.yml"), playbook, *options,
+    argv = ["ansible-playbook", "-i", inventory if "," in inventory else str(folder / inventory), playbook, *options,
             *(["-e", json.dumps(variables)] if variables else [])]
+    if not _KNOWS_ANSIBLE:
+        if before or after:
+            pytest.skip(f"the driver has no hooks with ansible-core {ansible_version}")
+        done = run_ansible(*argv, folder=folder, environment=environment, namespace=namespace)
+        return DrivenRun(done.returncode, done.stdout, done.stderr, [], [])
     server, executions, batches = _server(), [], []
     with tempfile.TemporaryFile("w+") as stdout, tempfile.TemporaryFile("w+") as stderr:
         try:
@@ -117,6 +129,18 @@ class DrivenFleet(Fleet):
         """Run any playbook."""
         environment = {**SETTINGS, **variables.pop("environment", {})}
         return drive(self.folder, playbook, "--forks=20", *options, environment=environment, **variables)
+
+
+def driven_command(requests: str = "", events: str = "") -> str:
+    """Return a script that stands for ``ansible-playbook``.
+
+    A shell that cannot see this process starts its own ``role_process.py``, and names the pipes to and from it.
+    """
+    if not requests:
+        server = _server()
+        requests, events = (f"/proc/{os.getpid()}/fd/{pipe.fileno()}" for pipe in (server.stdin, server.stdout))
+    client = Path(__file__).with_name("role_client.py")
+    return f'#!/bin/sh\nexec {sys.executable} -IS {client} {requests} {events} "$@"\n'
 
 
 def _ask(server: subprocess.Popen[str], message: object) -> dict[str, Any]:

@@ -199,7 +199,7 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
     code = 70
     try:
         for descriptor, path in enumerate(output, 1):
-            os.dup2(os.open(path, os.O_WRONLY), descriptor)
+            os.dup2(os.open(path, os.O_WRONLY | os.O_APPEND), descriptor)
         if namespace:
             _enter(namespace)
         os.chdir(folder)
