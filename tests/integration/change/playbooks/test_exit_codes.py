@@ -8,21 +8,21 @@ from __future__ import annotations
 import re
 
 import pytest
-from support.harness.fleet import TOP, Fleet, cluster, make_nodes
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import TOP, cluster, make_nodes
 
 _VARIABLES = {"merge_reports": {"nodenet_reports": [".nodenet/verify.json"]},
               "explain": {"source": "node1", "destination": "default/web0"}}
 
 
 @pytest.mark.slow
-@pytest.mark.play
 @pytest.mark.timeout(900)
 def test_an_unreachable_node_gives_the_documented_exit_code(tmp_path):
     rows = re.findall(r"(?m)^\| (.*?) \|.*\| ([\d or]+) \|$", (TOP / "docs/reports.md").read_text(encoding="utf-8"))
     documented = {name: codes.split(" or ") for names, codes in rows for name in re.findall(r"`(\w+)`", names)}
     assert documented["verify"] == ["2"]
     nodes = make_nodes(["node1"])
-    fleet = Fleet(tmp_path, nodes, node_name="node1", nodenet_cluster_file="cluster.json")
+    fleet = DrivenFleet(tmp_path, nodes, node_name="node1", nodenet_cluster_file="cluster.json")
     nodes["node1"].close()
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=["node1"]))
     fleet.playbook("verify", nodenet_fail_on=["broken"]).ok()

@@ -64,9 +64,10 @@ def _window(page, way, folder):
     return window
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("page", [PLAIN, pytest.param(GUIDE, marks=pytest.mark.ci), EXAMPLE])
+@pytest.mark.parametrize("page", [GUIDE, PLAIN, EXAMPLE])
 def test_role_and_apply_leave_the_same_rules_review_and_result(page, tmp_path):
     role, apply = (_window(page, way, tmp_path / way) for way in WAYS)
     assert role == apply

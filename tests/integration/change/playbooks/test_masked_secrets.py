@@ -14,7 +14,7 @@ from support.harness.fleet import Fleet
 from support.harness.node import Node
 from support.samples.builders import service
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(
+pytestmark = [pytest.mark.play, pytest.mark.skipif(
     tuple(map(int, ansible_version.split(".")[:2])) < (2, 22), reason="this ansible-core masks no values")]
 SENTENCE = " ".join(f"hidden{number}" for number in range(30))
 

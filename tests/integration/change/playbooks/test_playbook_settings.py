@@ -10,8 +10,8 @@ import yaml
 from ansible import constants
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import pattern_problem
+from support.drivers.role import drive
 from support.harness.fleet import TOP
-from support.harness.playbooks import run_playbook
 
 #: Those that run on nodes.
 PLAYBOOKS = sorted({path.stem for path in (TOP / "playbooks").glob("*.yml")}
@@ -55,38 +55,37 @@ def test_each_part_of_a_pattern_must_match(pattern, limit, problem):
     assert message.startswith(f"nodenet_hosts: {pattern!r}") and problem in message if problem else message == ""
 
 
-@pytest.mark.sampled(every=12)
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in PLAYBOOKS if name != "demo"])
 def test_a_mistyped_pattern_stops_every_playbook(folder, name):
-    run_playbook(folder, f"metal.nodenet.{name}", nodenet_hosts="workrs").failed("nodenet_hosts: 'workrs'")
+    drive(folder, f"metal.nodenet.{name}", nodenet_hosts="workrs").failed("nodenet_hosts: 'workrs'")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_imported_playbook_takes_the_pattern_from_its_variables(folder):
     (folder / "own.yml").write_text(yaml.safe_dump([
         {"ansible.builtin.import_playbook": "metal.nodenet.remove", "vars": {"nodenet_hosts": "masters"}}]))
-    assert run_playbook(folder, "own.yml").count("unreachable") == {"node2": 1}
+    assert drive(folder, "own.yml").count("unreachable") == {"node2": 1}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_only_a_slice_may_have_no_hosts(folder):
     def verify(**variables):
-        return run_playbook(folder, "metal.nodenet.verify", "--limit", "node2", nodenet_hosts="workers", **variables)
+        return drive(folder, "metal.nodenet.verify", "--limit", "node2", nodenet_hosts="workers", **variables)
 
     verify().failed("nodenet_hosts: 'workers' matches no host within --limit 'node2'")
     for variables in ({"nodenet_slice": True}, {"awx_workflow_job_id": 7}):
         assert "because the run is a slice" in verify(**variables).ok().flat
-    run_playbook(folder, "metal.nodenet.verify", "--syntax-check", nodenet_hosts="workrs").ok()
+    drive(folder, "metal.nodenet.verify", "--syntax-check", nodenet_hosts="workrs").ok()
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_pattern_in_group_vars_is_not_ignored_silently(folder):
     (folder / "group_vars").mkdir()
     # The first host of the play does not have the variable.
     (folder / "group_vars/masters.yml").write_text("nodenet_hosts: masters")
     message = "nodenet_hosts: 'masters' has no effect as a variable of a host or group, so this run includes node1"
-    assert run_playbook(folder, "metal.nodenet.remove").failed(message).count("unreachable") == {"node1": 0}
-    run_playbook(folder, "metal.nodenet.verify").failed(f"[WARNING]: {message}")
+    assert drive(folder, "metal.nodenet.remove").failed(message).count("unreachable") == {"node1": 0}
+    drive(folder, "metal.nodenet.verify").failed(f"[WARNING]: {message}")
     for option in ("--limit=masters", "--extra-vars=nodenet_hosts=all"):
-        assert "has no effect" not in run_playbook(folder, "metal.nodenet.remove", option).flat
+        assert "has no effect" not in drive(folder, "metal.nodenet.remove", option).flat

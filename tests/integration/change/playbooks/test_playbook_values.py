@@ -8,9 +8,10 @@ from __future__ import annotations
 import re
 
 import pytest
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 TIMEOUT = {"nodenet_node_timeout": "soon"}
 DEADLINE = {"nodenet_pod_deadline": 0}
@@ -30,12 +31,11 @@ BEFORE_THE_CHECK = {"Look for variables that use facts", "Gather facts", "Remove
 
 @pytest.fixture
 def fleet(tmp_path, nft_node):
-    return Fleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="cluster.json", node_prerequisites=False,
-                 node_persistence=False, node_families=["ipv4"])
+    return DrivenFleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="cluster.json", node_prerequisites=False,
+                       node_persistence=False, node_families=["ipv4"])
 
 
-@pytest.mark.parametrize("playbook", [pytest.param(name, marks=pytest.mark.ci if name == "apply" else ())
-                                      for name in CASES])
+@pytest.mark.parametrize("playbook", CASES)
 def test_the_first_task_refuses_a_wrong_value(fleet, playbook):
     variables, task = CASES[playbook]
     [name] = variables
