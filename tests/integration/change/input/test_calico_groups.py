@@ -88,7 +88,6 @@ def test_the_locks_of_a_migration_choose_the_group(cluster, old, new, pools, is_
 
 @pytest.mark.parametrize("status", [200, 403, 404, 500, 503])
 @pytest.mark.parametrize("is_ready", [True, None])
-@pytest.mark.sampled(every=3)
 def test_calicos_api_server_is_only_a_view_and_may_be_down(cluster, status, is_ready):
     cluster.set_ready(is_ready, None)
     cluster.new.objects = cluster.old.objects

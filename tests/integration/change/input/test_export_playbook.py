@@ -17,9 +17,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.o
 from ansible_collections.metal.nodenet.plugins.plugin_utils.export.source import read_server
 from ansible_collections.metal.nodenet.plugins.plugin_utils.export.target import ExportTarget, export_text
 from support.drivers.proposals import manifest
+from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, tls_api_server
-from support.harness.ansible_cli import run_ansible
-from support.harness.playbooks import PlaybookRun
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 SECRET = "marked-secret"
@@ -48,15 +47,13 @@ def _api(tmp_path):
 
 
 def export(folder, *options, inventory="localhost,", kubeconfig="kubeconfig"):
-    done = run_ansible("ansible-playbook", "-i", inventory, "metal.nodenet.export", *options, folder=folder,
-                       environment={"HOME": str(folder), "KUBECONFIG": str(folder / kubeconfig)})
-    run = PlaybookRun(done.returncode, done.stdout, done.stderr)
+    run = drive(folder, "metal.nodenet.export", *options, inventory=inventory,
+                environment={"HOME": str(folder), "KUBECONFIG": str(folder / kubeconfig)})
     assert SECRET not in run.text
     return run
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_file_follows_the_cluster(api, tmp_path):
     path = tmp_path / "cluster.json"
     assert export(tmp_path, "--check").ok().changed() and not path.exists()
@@ -76,7 +73,7 @@ def test_the_file_follows_the_cluster(api, tmp_path):
     assert "10.244.1.6" in path.read_text()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_connection_of_the_inventory_counts(api, tmp_path):
     (tmp_path / "other").write_text("{}")
     (tmp_path / "cluster.nodenet.yml").write_text("{plugin: metal.nodenet.cluster, kubeconfig: kubeconfig}")
@@ -84,7 +81,7 @@ def test_the_connection_of_the_inventory_counts(api, tmp_path):
     export(tmp_path, "-e", '{"nodenet_cluster_api": {"contxt": "test"}}').failed("nodenet_cluster_api", "contxt")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_file_is_reduced_in_place_and_stays_encrypted(tmp_path):
     path, raw = tmp_path / "cluster.json", json.dumps({"kind": "List", "items": [POD, service()]})
     in_place = ("-e", "nodenet_cluster_file=cluster.json", "-e", "nodenet_export_file=cluster.json", "--diff")

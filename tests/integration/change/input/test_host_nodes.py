@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
+from support.drivers.role import DrivenFleet
 from support.fakes.cluster_api import create_certificates
 from support.harness.fleet import Fleet, cluster, make_nodes
 
@@ -40,7 +41,8 @@ def objects(*names: str) -> dict[str, Any]:
 
 def configure(fleet: Fleet, **variables: Any) -> None:
     # The role prerequisites would install packages and write to /etc on this machine.
-    fleet.set_variables(**{"nodenet_cluster_file": "cluster.json", "node_prerequisites": False, **variables})
+    fleet.set_variables(**{"nodenet_cluster_file": "cluster.json", "node_prerequisites": False,
+                           "nodenet_commit_confirm": False, "nodenet_serial": "100%", **variables})
     inventory = yaml.safe_load((fleet.folder / "inventory.yml").read_text())
     for host, address in ADDRESSES.items():
         if address:
@@ -52,7 +54,7 @@ def configure(fleet: Fleet, **variables: Any) -> None:
 def fleet(tmp_path: Path) -> Iterator[Fleet]:
     nodes = make_nodes(list(ADDRESSES))
     try:
-        fleet = Fleet(tmp_path, nodes)
+        fleet = DrivenFleet(tmp_path, nodes)
         fleet.write("cluster.json", objects("node1", "node2"))
         yield fleet
     finally:
@@ -60,8 +62,9 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
             node.close()
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("naming", [pytest.param({}, marks=pytest.mark.ci), {"node_name": "{{ inventory_hostname }}"}],
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("naming", [{}, {"node_name": "{{ inventory_hostname }}"}],
                          ids=["default", "repeated"])
 def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, naming: dict[str, str]) -> None:
     configure(fleet, kube_nat_detect_local={"mode": "node_cidr"}, node_persistence=False, **naming)
@@ -71,7 +74,7 @@ def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, na
     fleet.playbook("verify", "--limit=!db1", node_calico_nat=False).ok()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_host_that_is_no_node_stands_first_in_the_plan_and_is_left_out_of_its_write(fleet: Fleet) -> None:
     configure(fleet, node_name="{{ inventory_hostname }}", node_persistence=False)
     planned = fleet.playbook("plan").ok()
@@ -88,8 +91,7 @@ def test_a_host_that_is_no_node_stands_first_in_the_plan_and_is_left_out_of_its_
     assert fleet.read(".nodenet/result.json")["complete"]
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_host_that_is_no_node_gets_nothing_from_any_role_or_module(fleet: Fleet) -> None:
     sysctls = "{{ inventory_dir }}/{{ inventory_hostname }}.conf"
     configure(fleet, node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
@@ -113,8 +115,7 @@ def test_a_host_that_is_no_node_gets_nothing_from_any_role_or_module(fleet: Flee
     assert "KUBE-SVC" in fleet.saves()["worker"]["ipv4"] and (fleet.state_dir("worker") / "follow/token").exists()
 
 
-@pytest.mark.play
-@pytest.mark.new_processes
+@pytest.mark.slow
 def test_a_run_without_any_node_fails_unless_the_host_is_named_or_cleaned(fleet: Fleet) -> None:
     configure(fleet, node_persistence=False, prerequisites_sysctl_file=str(fleet.folder / "sysctl.conf"))
     for playbook in ("plan", "apply"):
@@ -126,8 +127,7 @@ def test_a_run_without_any_node_fails_unless_the_host_is_named_or_cleaned(fleet:
     assert "KUBE-SVC" not in fleet.saves()["db1"]["ipv4"]
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_host_is_the_node_whose_address_its_interface_has(fleet: Fleet) -> None:
     configure(fleet, kube_nat_detect_local={"mode": "node_cidr"}, persistence_units="never",
               node_name="{{ inventory_hostname }}")
@@ -153,7 +153,7 @@ def test_a_module_with_a_file_on_the_node_finds_its_node_by_address(fleet: Fleet
     assert "fit several Nodes: node1, node2" in run()["msg"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_name_of_the_machine_and_an_explicit_name_win_and_a_contradiction_fails(fleet: Fleet) -> None:
     configure(fleet, kube_nat_detect_local={"mode": "node_cidr"}, node_persistence=False, node_cluster="cluster.json")
     fleet.write("cluster.json", objects("worker", "node2", "node3"))
@@ -167,7 +167,7 @@ def test_the_name_of_the_machine_and_an_explicit_name_win_and_a_contradiction_fa
     assert "! -s 10.244.4.0/24" in fleet.saves()["worker"]["ipv4"]
 
 
-@pytest.mark.sampled(every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__.rpartition(".")[2])
 def test_each_module_says_that_a_host_is_no_node(fleet: Fleet, module: ModuleType) -> None:
     def is_node(name: str, *nodes: str) -> Any:

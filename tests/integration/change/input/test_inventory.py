@@ -23,6 +23,7 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.plugins.loader import inventory_loader
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.inventory import cluster
+from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, ClusterApi, tls_api_server
 from support.harness.ansible_cli import run_ansible
 from support.harness.node import node
@@ -51,26 +52,31 @@ class Source:
         """Write the cluster file."""
         (self.folder / "cluster.yml").write_text(yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": items}))
 
-    def run(self, *arguments: str, file: str = "test.nodenet.yml", **options: Any) -> PlaybookRun:
-        """Write the source file and run ansible-inventory."""
-        (self.folder / file).write_text(yaml.safe_dump({"plugin": "metal.nodenet.cluster", **options}))
-        done = run_ansible("ansible-inventory", "-i", str(self.folder / file), "--list", *arguments, folder=Path("/"))
-        return PlaybookRun(done.returncode, done.stdout, done.stderr)
+    def write(self, **options: Any) -> str:
+        """Write the source file, and return its path."""
+        (self.folder / "test.nodenet.yml").write_text(yaml.safe_dump({"plugin": "metal.nodenet.cluster", **options}))
+        return str(self.folder / "test.nodenet.yml")
 
-    def read(self, *arguments: str, **options: Any) -> dict[str, Any]:
-        """Return the inventory. Fails the test if there is a warning."""
-        run = self.run(*arguments, **options)
+    def read(self, **options: Any) -> dict[str, Any]:
+        """Return the inventory as ansible-inventory prints it. Fails the test if there is a warning."""
+        done = run_ansible("ansible-inventory", "-i", self.write(**options), "--list", folder=Path("/"))
+        run = PlaybookRun(done.returncode, done.stdout, done.stderr)
         assert "WARNING" not in run.text, run.text
         inventory: dict[str, Any] = _plain(json.loads(run.ok().stdout))
         return inventory
 
+    def show(self, *arguments: str, **options: Any) -> PlaybookRun:
+        """Run a play that prints the groups and the Node of each host."""
+        tasks = [{"ansible.builtin.debug": {"msg": ["{{ group_names }}", "{{ nodenet_node }}"]}}]
+        (self.folder / "play.yml").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
+        return drive(self.folder, "play.yml", "--forks=1", *arguments, inventory=self.write(**options))
+
     def run_refused(self, message: str, **options: Any) -> None:
         """Fail the test unless the inventory is empty and a warning has this message."""
-        run = self.run(**options)
+        run = self.show(**options)
         # ansible-core 2.18 breaks the lines of a warning, also inside a word.
         assert "".join(message.split()) in "".join(run.text.split()), run.text
-        assert "Traceback" not in run.text
-        assert json.loads(run.stdout)["_meta"]["hostvars"] == {}
+        assert "Traceback" not in run.text and run.count("ok") == {}
 
     def parse(self, inventory: InventoryData | None = None, file: str = "test.nodenet.yml",
               **options: Any) -> InventoryData:
@@ -199,19 +205,16 @@ def test_expressions_keep_their_types_and_texts_stay_texts(source: Source) -> No
     assert members(inventory) == {**GROUPS, "ready_True": ["node-1"], "ready_False": ["node-2"]}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_cache_replaces_requests(source: Source, server: ClusterApi) -> None:
     options = {"kubeconfig": "kubeconfig", "cache": True, "cache_plugin": "ansible.builtin.jsonfile",
                "cache_connection": str(source.folder / "cache")}
-    first = source.read(**options)
-    assert source.read(**options) == first
+    first = source.show(**options).ok().text
+    assert source.show(**options).text == first and "zone_eu_1b" in first and "WARNING" not in first
     assert len(server.requests) == 1
-    # In ansible-core 2.18, ansible-inventory lacks this option.
-    (source.folder / "play.yml").write_text("- hosts: nodes\n")
-    assert run_ansible("ansible-playbook", "-i", "test.nodenet.yml", "--flush-cache", "--list-hosts", "play.yml",
-                       folder=source.folder).returncode == 0
+    source.show("--flush-cache", **options).ok()
     assert len(server.requests) == 2
-    source.read(**options, context="test")
+    source.show(**options, context="test").ok()
     assert len(server.requests) == 3, "another context is another cluster"
 
 
@@ -268,7 +271,7 @@ def test_errors_of_the_api_name_problem_and_fix(source: Source, server: ClusterA
     source.refused(f"{server.host} contains no Node", kubeconfig="kubeconfig")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_unreachable_api_is_reported(source: Source, server: ClusterApi) -> None:
     text = (source.folder / "kubeconfig").read_text()
     (source.folder / "kubeconfig").write_text(text.replace(server.host, "http://127.0.0.1:1"))
@@ -285,7 +288,6 @@ def run_verify(source: Source, *arguments: str) -> PlaybookRun:
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) -> None:
     web = service()
     server.set_list("/api/v1/services", "v1", "Service", [{key: web[key] for key in ("metadata", "spec")}])
@@ -293,18 +295,20 @@ def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) ->
         endpoint_slice("10.244.1.5")])
     server.set_list("/api/v1/namespaces/kube-system/configmaps", "v1", "ConfigMap", [])
     with node() as one:
-        source.run(kubeconfig="kubeconfig", strict=True, compose={
+        source.write(kubeconfig="kubeconfig", strict=True, compose={
             "ansible_connection": "'metal.nodenet.netns'", "ansible_python_interpreter": repr(sys.executable),
-            "ansible_netns_name": repr(one.name), "node_state_dir": repr(str(source.folder / "state"))}).ok()
+            "ansible_netns_name": repr(one.name), "node_state_dir": repr(str(source.folder / "state"))})
         done = run_verify(source, "--limit=node-1", "-e", "nodenet_recheck_delay=1").failed(
             "Drift on: node-1. Could not be checked: no node")
     assert "1 services, sha256" in done.flat
     assert "there is no Node" not in done.flat
     # Variables of the user have precedence over the source of the inventory.
-    run_verify(source, "-e", "nodenet_cluster_file=other.yml").failed("other.yml was not found on the controller")
+    drive(source.folder, "metal.nodenet.verify", inventory="test.nodenet.yml", nodenet_cluster_file="other.yml").failed(
+        "other.yml was not found on the controller")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_playbooks_fail_if_the_inventory_cannot_be_read(source: Source) -> None:
     source.run_refused("does not exist", cluster="nothing.yml")
-    run_verify(source).failed("nothing.yml does not exist", "The inventory has no hosts")
+    drive(source.folder, "metal.nodenet.verify", inventory="test.nodenet.yml").failed(
+        "nothing.yml does not exist", "The inventory has no hosts")

@@ -17,14 +17,15 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import prefix_of, role_variables
 from support.drivers.calico import remove_link_local_addresses
+from support.drivers.role import DrivenFleet
 from support.generators.list_options import LIST_OPTIONS, VALUES, is_refused
-from support.harness.fleet import TOP, Fleet, cluster, make_nodes
+from support.harness.fleet import TOP, cluster, make_nodes
 from support.harness.playbooks import PlaybookRun
 from support.harness.preloading import node_environment
 from support.samples.builders import endpoint_slice, service
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 KUBE = "kube_nat_chains"
 SERVICES = {"services": [service(type="NodePort", externalIPs=["203.0.113.7"],
                                  ports=[{"name": "http", "port": 80, "nodePort": 30080}])],
@@ -62,7 +63,8 @@ def host_variables(module, options):
             **{role_variables(module)[option]: value for option, value in options.items()}}
 
 
-@pytest.mark.parametrize("module", [KUBE, "floating_ip"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.parametrize("module", ["floating_ip", KUBE])
 def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     """Each case is a host, and all hosts are the same node. The unit test with this file's name has all lists."""
     remove_link_local_addresses(nft_node)
@@ -73,7 +75,7 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
     cases |= {f"{option}-unset": {name: value for name, value in written.items() if name != option}
               for option in lists if option in written}
     cases["written"] = written
-    fleet = Fleet(tmp_path, dict.fromkeys(cases, nft_node), **BASE, node_refuse=[])
+    fleet = DrivenFleet(tmp_path, dict.fromkeys(cases, nft_node), **BASE, node_refuse=[])
     write_files(tmp_path, {f"host_vars/{host}.yml": {**host_variables(module, options),
                                                      "node_state_dir": written["state_dir"]}
                            for host, options in cases.items()})
@@ -125,8 +127,8 @@ def run_with(version, fleet, *arguments):
 
 @pytest.fixture
 def pair(tmp_path):
-    fleet = Fleet(tmp_path, make_nodes(["node1", "node2"]), **BASE, node_families=["ipv4"],
-                  **{f"kube_nat_{option}": value for option, value in SERVICES.items()})
+    fleet = DrivenFleet(tmp_path, make_nodes(["node1", "node2"]), **BASE, node_families=["ipv4"],
+                        **{f"kube_nat_{option}": value for option, value in SERVICES.items()})
     for number, node in enumerate(fleet.nodes.values(), 11):
         node.add_interface("eth0", [f"192.0.2.{number}/24"])
     yield fleet
@@ -134,7 +136,8 @@ def pair(tmp_path):
         node.close()
 
 
-@pytest.mark.parametrize("version", ["", "2.18"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.parametrize("version", ["", pytest.param("2.18", marks=pytest.mark.play)])
 def test_the_playbooks_gather_the_facts_that_a_variable_uses(pair, version):
     # Only node1 uses facts: through another variable, behind a default, and those of another host.
     write_files(pair.folder, {
@@ -153,7 +156,7 @@ def test_the_playbooks_gather_the_facts_that_a_variable_uses(pair, version):
     assert pair.nodes["node1"].save("ipv4") == rules
 
 
-@pytest.mark.parametrize("version", [pytest.param("", marks=pytest.mark.ci), "2.18"])
+@pytest.mark.parametrize("version", ["", pytest.param("2.18", marks=pytest.mark.play)])
 def test_a_variable_of_a_later_module_or_batch_stops_the_first_write(pair, version):
     variable = "calico_nat_floating_ip_mappings"
     write_files(pair.folder, {"host_vars/node2.yml": {
@@ -168,8 +171,8 @@ def test_a_variable_of_a_later_module_or_batch_stops_the_first_write(pair, versi
 
 @pytest.mark.parametrize("name", ["node_name", "node_zone"])
 def test_an_empty_text_of_the_user_is_a_lost_value_but_the_default_of_the_role_is_not(tmp_path, nft_node, name):
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json", node_prerequisites=False,
-                  persistence_units="never")
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json", node_prerequisites=False,
+                        persistence_units="never", nodenet_commit_confirm=False)
     content = cluster(["10.244.1.5", "10.244.2.5"], nodes=["node1", socket.gethostname().lower()])
     for zone, endpoint in zip("ab", content["items"][3]["endpoints"], strict=True):
         endpoint["hints"] = {"forZones": [{"name": zone}]}

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import OLDER_OBJECTS
-from support.networks.reviewed_site import Site
+from support.networks.quick_site import QuickSite
 from support.samples.builders import endpoint_slice, service
 
 OLDER, NOT_SHOWN = "older than those of the node's last run", "did not show that these objects are older"
@@ -29,11 +29,11 @@ def export(site, pod, version):
 @pytest.fixture(params=["role", "apply"])
 def site(request, tmp_path):
     with ExitStack() as stack:
-        yield Site(stack, tmp_path, request.param)
+        yield QuickSite(stack, tmp_path, request.param)
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("site", [pytest.param("role", marks=pytest.mark.ci), "apply"], indirect=True)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=1)
 def test_a_pinned_run_goes_back_only_if_its_plan_has_shown_that(site):
     edit = {"nodenet_current_endpoints": True, "kube_nat_masquerade_all": True}
     export(site, pod=5, version=2)
@@ -51,9 +51,10 @@ def test_a_pinned_run_goes_back_only_if_its_plan_has_shown_that(site):
     assert not site.write(ONE, nodenet_plan=site.plan, **edit).ok().changed()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize("site", ["apply"], indirect=True)
 def test_a_saved_snapshot_keeps_its_versions_and_a_rollback_restores_those_of_the_node(site):
+    site.set(nodenet_commit_confirm=True)
     export(site, pod=6, version=2)
     site.review(ONE).ok()
     export(site, pod=5, version=3)
@@ -64,8 +65,8 @@ def test_a_saved_snapshot_keeps_its_versions_and_a_rollback_restores_those_of_th
     assert site.is_refused(NOT_SHOWN, ONE, nodenet_plan=site.plan, nodenet_planned_input=True)
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("site", [pytest.param("role", marks=pytest.mark.ci), "apply"], indirect=True)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=1)
 def test_a_restored_etcd_needs_one_acceptance_which_covers_no_later_export(site):
     export(site, pod=6, version=8)
     site.write(ONE).ok()
