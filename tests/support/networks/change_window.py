@@ -9,7 +9,8 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
 
 from support.drivers.calico import changed
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import node
 
 NAMES = ("node1", "node2", "node3")
@@ -24,7 +25,7 @@ class Window:
         nodes = {name: stack.enter_context(node()) for name in NAMES}
         for number, host in enumerate(nodes.values(), 11):
             host.add_interface("eth0", [f"192.0.2.{number}/24"])
-        self.fleet = Fleet(folder, nodes)
+        self.fleet = DrivenFleet(folder, nodes)
         self.fleet.write("cluster.json", cluster(["10.244.1.5"], services=3, nodes=NAMES))
         self._common = {
             "nodenet_cluster_file": "cluster.json", "node_calico_nat": True, "node_families": ["ipv4"],

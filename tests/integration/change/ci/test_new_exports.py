@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import find_nodes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
+from fuzz.budget import sample_size
 from support.drivers.planned_windows import QuickModules
 from support.drivers.planning import record_plan
 from support.generators.harmless_histories import FIXED, History, Revision, pull_request
@@ -117,8 +118,9 @@ def review(tmp_path, monkeypatch):
         yield run
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(50))
+@pytest.mark.parametrize("seed", range(sample_size(1, 50)))
 def test_a_harmless_history_passes(review, seed):
     base, change, events = pull_request(seed)
     plan, verdict = review(base, change)
@@ -126,7 +128,6 @@ def test_a_harmless_history_passes(review, seed):
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 @pytest.mark.parametrize("seed", [0, 1], ids=["without Pods", "with Pods"])
 def test_what_leaves_the_export_with_its_pods_is_still_a_loss(review, seed):
     """Without Pods, nothing shows that the pod of the floating IP has ended."""

@@ -13,10 +13,10 @@ from contextlib import ExitStack
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from support.drivers.calico import prepare
-from support.harness.playbooks import run_playbook
-from support.networks.reviewed_site import Site
+from support.drivers.role import drive
+from support.networks.quick_site import QuickSite
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 ADDRESS, PLAN = "198.51.100.10", "reports/review.json"
 GATE = {"node_refuse": ["losses"]}
 ONLY_FLOATING = {"node_kube_nat": False, "node_calico_nat": True, "calico_nat_masq": False, "node_cluster": None,
@@ -28,7 +28,7 @@ REVIEW = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_f
 @pytest.fixture
 def site(tmp_path):
     with ExitStack() as stack:
-        yield Site(stack, tmp_path, "role")
+        yield QuickSite(stack, tmp_path, "role")
 
 
 def play(hosts="nodes", roles=("node",), **keywords):
@@ -55,7 +55,6 @@ def begin_move(site, **variables):
     site.set({"node2": {"calico_nat_floating_ip_mappings": mappings(2)}}, **ONLY_FLOATING, **variables)
 
 
-@pytest.mark.ci
 def test_two_plays_have_one_review_and_a_later_refusal_names_what_was_written(site):
     site.fleet.write("site.yml", [play("node1"), play("node2")])
     site.export(without=["shop/cart"])
@@ -77,12 +76,13 @@ def test_a_check_makes_and_renews_the_plan_of_a_later_play(site):
     site.fleet.write("site.yml", [play("node1", (), tasks=[REVIEW]), play("node1", vars={"nodenet_plan": PLAN})])
     for pod in (6, 7):
         site.export(pod=pod)
-        run = run_playbook(site.folder, "site.yml", "--check", environment={"ANSIBLE_SHOW_CUSTOM_STATS": "1"}).ok()
+        run = drive(site.folder, "site.yml", "--check", environment={"ANSIBLE_SHOW_CUSTOM_STATS": "1"}).ok()
         assert '"nodenet_review_changed_hosts": 1,' in run.flat
     site.write().ok()
     assert site.hosts_with("10.244.1.7") == ["node1"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("plays", [
     [play(serial=1, tasks=[{"ansible.builtin.fail": {}}])],
     [play("node1", tasks=[{"ansible.builtin.fail": {}}]), play("node2")],
@@ -172,8 +172,8 @@ def test_the_review_of_a_move_between_plays_foresees_the_real_run(site, order, r
 
 
 def test_a_reviewed_move_accepts_no_loss_of_the_address(site):
-    begin_move(site, nodenet_probes=[{"name": "old node", "retries": 0,
-                                      "command": ["test", "{{ inventory_hostname }}", "=", "node1"]}])
+    probe = {"name": "old node", "retries": 0, "command": ["test", "{{ inventory_hostname }}", "=", "node1"]}
+    begin_move(site, nodenet_probes=[probe], nodenet_commit_confirm=True)
     site.review("--limit=node1").failed(f"Losses are refused: floating IP {ADDRESS}")
     lost = site.fleet.read(PLAN)["losses"]
     site.review().ok()

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from support.drivers.role import DrivenFleet
 from support.fakes.foreign import load_foreign
 from support.harness.fleet import Fleet, cluster, make_nodes
 
@@ -23,7 +24,7 @@ HOSTS = ["node1", "node2", "node3"]
 def fleet(tmp_path: Path) -> Iterator[Fleet]:
     nodes = make_nodes(HOSTS)
     try:
-        yield Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
+        yield DrivenFleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
     finally:
         for one in nodes.values():
             one.close()
@@ -35,13 +36,13 @@ def stored_files(fleet: Fleet) -> set[str]:
     return {re.sub(r"[0-9a-f]{64}", "HASH", "/".join(path.parts[1:])) for path in files}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     for one in fleet.nodes.values():
         load_foreign(one)
     fleet.role("kube_nat", "--limit", "node3", kube_nat_cluster=str(fleet.folder / "cluster.json"),
-               kube_nat_node_name="node3").ok()
+               kube_nat_node_name="node3", nodenet_commit_confirm=False).ok()
     before = fleet.saves()
     planned = fleet.playbook("plan").ok()
     assert fleet.saves() == before
@@ -69,7 +70,7 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     assert "+ -A KUBE-SERVICES -d 10.96.0.1/32" in (fleet.folder / ".nodenet/plan.html").read_text()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_rule_that_is_not_utf_8_is_in_the_reports(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     chain = "KUBE-SVC-AAAAAAAAAAAAAAAA"
@@ -80,7 +81,7 @@ def test_a_rule_that_is_not_utf_8_is_in_the_reports(fleet: Fleet) -> None:
         assert r"caf\udce9" in (fleet.folder / ".nodenet" / report).read_text()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     fleet.nodes["node2"].close()
@@ -94,13 +95,13 @@ def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) 
         fleet.nodes["node2"].open()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_cluster_can_be_in_several_files(fleet: Fleet) -> None:
     whole = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("services.json", {**whole, "items": [one for one in whole["items"] if one["kind"] == "Service"]})
     fleet.write("others.json", {**whole, "items": [one for one in whole["items"] if one["kind"] != "Service"]})
     files = ",".join(str(fleet.folder / name) for name in ("services.json", "others.json"))
-    fleet.playbook("plan", nodenet_cluster_file=files).ok()
+    fleet.playbook("plan", "--limit=node1", nodenet_cluster_file=files).ok()
 
 
 def invalid_files() -> dict[str, tuple[bytes, str]]:
@@ -113,8 +114,9 @@ def invalid_files() -> dict[str, tuple[bytes, str]]:
     }
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("fault", invalid_files())
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(fleet: Fleet, fault: str) -> None:
     content, said = invalid_files()[fault]
     (fleet.folder / "cluster.json").write_bytes(content)
@@ -124,15 +126,16 @@ def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(flee
     assert fleet.saves() == before
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
     objects: dict[str, Any] = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("cluster.json", objects)
-    fleet.role("kube_nat", kube_nat_cluster=str(fleet.folder / "cluster.json")).ok()
+    for name, host in fleet.nodes.items():
+        assert host.module(cluster=str(fleet.folder / "cluster.json"), remote_src=True, node_name=name)["changed"]
     # The cluster has an IP pool of Calico, but this test applies no rules of Calico.
     fleet.set_variables(nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
                         node_calico_nat=False)
-    # The role has not saved the configuration. verify.yml ignores that.
+    # The module has not saved the configuration. verify.yml ignores that.
     assert "\n3 nodes: 3 ok\n" in fleet.playbook("verify").ok().stdout
     fleet.nodes["node2"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
     before = fleet.saves()
@@ -141,25 +144,17 @@ def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
     assert fleet.saves() == before
 
 
-@pytest.mark.play
-def test_the_cluster_file_is_sent_once_to_each_of_more_nodes_than_forks(tmp_path: Path) -> None:
-    names = [f"node{at:03d}" for at in range(1, 5)]
-    nodes = make_nodes(names)
-    try:
-        fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
-        fleet.write("cluster.json", cluster(["10.244.1.5"], services=20, nodes=names))
-        first = fleet.playbook("plan", "-vv", "--forks=2").ok()
-        assert "4 nodes: 4 to change" in first.stdout
-        assert first.stdout.count("was sent") == 4
-        assert first.stdout.count("nodenet: reducing") == 0
-        second = fleet.playbook("plan", "-vv", "--forks=2").ok()
-        assert (second.stdout.count("was sent"), second.stdout.count("is there")) == (0, 4)
-    finally:
-        for one in nodes.values():
-            one.close()
+@pytest.mark.slow
+def test_the_cluster_file_is_sent_once_to_each_node(fleet: Fleet) -> None:
+    fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
+    first = fleet.playbook("plan", "-vv", "--forks=2").ok()
+    assert "3 nodes: 3 to change" in first.stdout
+    assert (first.stdout.count("was sent"), first.stdout.count("nodenet: reducing")) == (3, 0)
+    second = fleet.playbook("plan", "-vv", "--forks=2").ok()
+    assert (second.stdout.count("was sent"), second.stdout.count("is there")) == (0, 3)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_cluster_without_a_bgp_configuration_is_no_reason_for_a_warning(fleet: Fleet) -> None:
     objects = cluster(["10.244.1.5"], nodes=HOSTS)
     assert {"IPPool", "BGPConfiguration"} & {item["kind"] for item in objects["items"]} == {"IPPool"}

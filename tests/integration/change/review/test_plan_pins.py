@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """A plan pins the variables of its window, the modules and their options. A refusal names what differs.
 
-These plays have the wiring. tests/unit/plugin_utils/change/pin/test_pinned_window.py has each variable and
+These runs have the wiring. tests/unit/plugin_utils/change/pin/test_pinned_window.py has each variable and
 each message.
 """
 
@@ -12,7 +12,8 @@ from __future__ import annotations
 import json
 
 import pytest
-from support.harness.fleet import Fleet, cluster, make_nodes
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster, make_nodes
 
 PLAN = {"nodenet_plan": ".nodenet/plan.json"}
 PROBE = {"name": "always", "command": ["true"]}
@@ -30,7 +31,7 @@ CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [MAPPING],
 
 
 def planned_fleet(folder, hosts, **variables):
-    fleet = Fleet(folder, make_nodes(hosts), **BASE, **variables)
+    fleet = DrivenFleet(folder, make_nodes(hosts), **BASE, **variables)
     try:
         fleet.write("cluster.json", cluster(["10.244.1.5"]))
         fleet.write("tasks.yml", TASKS)
@@ -55,10 +56,9 @@ def calico(tmp_path_factory):
     yield from planned_fleet(tmp_path_factory.mktemp("calico"), ["node1"], **CALICO)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize(("variables", "message", "outcome"), [
-    pytest.param({"nodenet_probe_tasks": "other/tasks.yml"}, "nodenet_probe_tasks no longer", "refused",
-                 marks=pytest.mark.ci),
+    ({"nodenet_probe_tasks": "other/tasks.yml"}, "nodenet_probe_tasks no longer", "refused"),
     ({"nodenet_serial": "100%"}, "nodenet_serial was planned", "refused"),
     ({"nodenet_proposed": "cluster.json"}, "nodenet_proposed is set", "failed"),
     ({"nodenet_current_endpoints": True}, "nodenet_current_endpoints: true needs", "failed")],
@@ -68,7 +68,7 @@ def test_a_changed_variable_stops_the_run_with_its_name(window, variables, messa
     assert ":KUBE-" not in json.dumps(window.saves())
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_harmless_variables_and_more_protection_are_accepted(window):
     harmless = {"nodenet_hosts": "nodes", "nodenet_slice": True, "nodenet_cluster_file": None,
                 "nodenet_cluster_objects": cluster(["10.244.1.5"])["items"], "nodenet_allow_empty": True,
@@ -78,7 +78,7 @@ def test_harmless_variables_and_more_protection_are_accepted(window):
     assert window.playbook("apply", "--check", **PLAN, **harmless, **safer).ok().changed("node2")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize(("variables", "messages"), [
     ({"calico_nat_floating_ip_mappings": [{**MAPPING, "internal": "10.244.1.11"}],
       "calico_nat_masq_pools": [{**POOL, "masquerade": False}], "calico_nat_service_loop_block_cidrs": ["10.0.0.0/8"]},
@@ -93,9 +93,9 @@ def test_a_refusal_names_what_differs(calico, variables, messages):
     assert ":KUBE-" not in json.dumps(calico.saves())
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_plan_shows_the_batches_of_the_first_host_also_outside_the_limit(tmp_path, nft_node):
-    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2", "node3"), nft_node), **BASE, nodenet_serial=1)
+    fleet = DrivenFleet(tmp_path, dict.fromkeys(("node1", "node2", "node3"), nft_node), **BASE, nodenet_serial=1)
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=list(fleet.nodes)))
     (tmp_path / "host_vars").mkdir()
     fleet.write("host_vars/node1.yml", {"nodenet_serial": "{{ all_at_once }}", "all_at_once": "100%"})

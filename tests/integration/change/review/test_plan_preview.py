@@ -13,10 +13,10 @@ from xml.etree import ElementTree
 
 import pytest
 import yaml
+from support.drivers.role import DrivenFleet, drive
 from support.fakes.cluster_api import PATHS, TOKEN, tls_api_server
-from support.harness.fleet import TOP, Fleet
+from support.harness.fleet import TOP
 from support.harness.node import node
-from support.harness.playbooks import run_playbook
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 NAMES = ("node1", "node2")
@@ -56,16 +56,16 @@ def fleet(tmp_path):
         nodes = {name: stack.enter_context(node()) for name in NAMES}
         for name, created in nodes.items():
             created.add_interface("eth0", [f"192.0.2.1{name[-1]}/24"])
-        yield Fleet(tmp_path, nodes, node_name="{{ inventory_hostname }}", node_families=["ipv4"],
-                    nodenet_cluster_file=str(tmp_path / "cluster.json"), node_prerequisites=False,
-                    node_persistence=False, nodenet_commit_confirm=False, ansible_become=False,
-                    kube_nat_mode="{{ 'nftables' if inventory_hostname == 'node2' else 'iptables' }}")
+        yield DrivenFleet(tmp_path, nodes, node_name="{{ inventory_hostname }}", node_families=["ipv4"],
+                          nodenet_cluster_file=str(tmp_path / "cluster.json"), node_prerequisites=False,
+                          node_persistence=False, nodenet_commit_confirm=False, ansible_become=False,
+                          kube_nat_mode="{{ 'nftables' if inventory_hostname == 'node2' else 'iptables' }}")
 
 
 @pytest.fixture
 def offline(tmp_path):
     """Hosts without a namespace: each connection would fail."""
-    fleet = Fleet(tmp_path, {})
+    fleet = DrivenFleet(tmp_path, {})
     (tmp_path / "inventory.yml").write_text(yaml.safe_dump({"all": {"hosts": dict.fromkeys(NAMES), "vars": {
         "ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "missing", "nodenet_access": "none",
         "nodenet_cluster_file": str(tmp_path / "cluster.json")}}}))
@@ -89,7 +89,7 @@ def files_of(folder):
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     moved, unmasqueraded = endpoint_slice("10.244.1.6", "10.244.2.6"), pool(False)
     write_cluster(fleet, objects(proxy_config(), pool()))
@@ -118,7 +118,7 @@ def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     assert fleet.saves() == untouched[0]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_archive_gives_the_preview_of_the_nodes(fleet):
     write_cluster(fleet, objects(proxy_config(), pool()))
     fleet.playbook("apply", node_calico_nat=True, kube_nat_masquerade_all=True).ok()
@@ -129,13 +129,12 @@ def test_an_archive_gives_the_preview_of_the_nodes(fleet):
     (fleet.folder / "inventory.yml").write_text(yaml.safe_dump({"all": {"hosts": dict.fromkeys(NAMES), "vars": {
         "ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "missing", "node_families": ["ipv4"],
         "kube_nat_mode": "{{ 'nftables' if inventory_hostname == 'node2' else 'iptables' }}"}}}))
-    run_playbook(fleet.folder, "metal.nodenet.plan", nodenet_proposed=proposed,
+    drive(fleet.folder, "metal.nodenet.plan", nodenet_proposed=proposed,
                  nodenet_saves=".nodenet/collected.tar.gz", node_refuse=[]).ok()
     assert (diff_lines(fleet), summary(fleet)) == live
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_refused_effect_fails_its_manifest(offline):
     write_cluster(offline, objects(proxy_config()))
     harmless = manifest(offline, "db.yml", endpoint_slice("10.244.2.6", name="db-a", service_name="db"))
@@ -151,7 +150,7 @@ def test_a_refused_effect_fails_its_manifest(offline):
     offline.playbook("plan").failed("nodenet_access: none is only for")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_new_service_gets_the_pods_of_its_deployment(offline):
     write_cluster(offline, objects(proxy_config(), {"kind": "EmptyKind", "metadata": {"name": "Pod"}}))
     new = manifest(offline, "new.yml", service("new", clusterIP="10.96.0.12", selector={"app": "new"}))
@@ -162,7 +161,7 @@ def test_a_new_service_gets_the_pods_of_its_deployment(offline):
     offline.playbook("plan", nodenet_proposed=f"{new},{pods}", nodenet_refuse=["rejected"]).ok()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_change_of_the_configuration_shows_the_restart(offline):
     write_cluster(offline, objects(proxy_config()))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "proxy.yml", proxy_config(mode="nftables"))).ok()
@@ -171,7 +170,7 @@ def test_a_change_of_the_configuration_shows_the_restart(offline):
     assert "ipv4 kube-proxy" in report(offline)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_ipvs_mode_has_effects_and_no_rules(offline):
     write_cluster(offline, objects(proxy_config(mode="ipvs")))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "web.yml", endpoint_slice())).ok()
@@ -181,7 +180,7 @@ def test_ipvs_mode_has_effects_and_no_rules(offline):
     assert not re.search("KUBE-S", report(offline) + report(offline, "html"))
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_recorded_node_in_ipvs_mode(offline):
     recording = TOP / "tests/conformance/ipvs/s03-node-port"
     for file in recording.glob("1.34.*"):
@@ -194,7 +193,7 @@ def test_a_recorded_node_in_ipvs_mode(offline):
     assert "its rules are not shown" in report(offline) and not diff_lines(offline)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_api_gives_pods_managers_and_the_default_namespace(offline):
     managed = service(namespace="shop", clusterIP="10.96.0.20", selector={"app": "old"}, externalIPs=["203.0.113.1"])
     managed["metadata"]["managedFields"] = [{"manager": "helm", "operation": "Update", "fieldsType": "FieldsV1",
@@ -218,7 +217,7 @@ def test_the_api_gives_pods_managers_and_the_default_namespace(offline):
     assert "203.0.113.1:80 from other hosts: rejected → not translated" in report(offline)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_placeholder_is_marked(offline):
     write_cluster(offline, objects(proxy_config(), {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR",
                                                     "metadata": {"name": "main"}, "spec": {"cidrs": ["10.96.0.0/12"]}}))

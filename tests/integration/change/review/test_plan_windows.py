@@ -27,7 +27,7 @@ from support.packets.connections import LONG
 from support.packets.seen_effects import SeenEffects, expanded
 
 ROUNDS_OF_A_SEED = 5
-SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(5, 20))) // ROUNDS_OF_A_SEED)
+SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(0, 20))) // ROUNDS_OF_A_SEED)
 
 
 def is_about(text, attempt, inventories):

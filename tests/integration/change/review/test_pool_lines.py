@@ -16,8 +16,6 @@ NOT_OUTSIDE = "its addresses no longer count as the outside"
 PODS_LOSE = "its pods lose the outside, unless that has a route to them"
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("old", "new", "expected"), [
     ({"10.244.0.0/16": True}, {"10.244.0.0/16": True, "10.245.0.0/16": False}, {"10.245.0.0/16": [NOT_OUTSIDE]}),
     ({"10.244.0.0/16": False}, {"10.244.0.0/16": False, "10.245.0.0/16": True}, {"10.245.0.0/16": []}),

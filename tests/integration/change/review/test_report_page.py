@@ -171,6 +171,7 @@ def test_a_cause_has_its_services_and_its_fix(show: OpenPage) -> None:
     expect(page.locator("#verdicts .broken")).to_have_css("background-color", "rgb(163, 36, 27)")
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("content", [plan, audit])
 def test_the_page_is_accessible(show: OpenPage, results: Path, content: Callable[[Path], str], scheme: str) -> None:

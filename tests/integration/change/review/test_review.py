@@ -42,6 +42,7 @@ def run(request):
         yield module
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 def test_the_review_is_the_same_for_any_endpoints(run):
     other_mode = "iptables" if run.mode == "nftables" else "nftables"
@@ -58,7 +59,7 @@ def test_the_review_is_the_same_for_any_endpoints(run):
     assert len(seen) == len(changes)
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.seeded(cases=2)
 def test_changed_services_and_edited_rules_are_named(run):
     run(ENDPOINTS[1], check=False)
     if run.mode == "iptables":

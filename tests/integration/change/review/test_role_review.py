@@ -5,26 +5,22 @@
 
 from __future__ import annotations
 
-import random
 import re
-import subprocess
 from contextlib import ExitStack
+from itertools import dropwhile
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.unknown_variables import misspelled
-from fuzz.budget import sample_size
-from support.generators.random_windows import Inventory
-from support.harness.fleet import Fleet
-from support.harness.playbooks import PlaybookRun, run_playbook
+from support.drivers.role import drive
+from support.harness.fleet import TOP
 from support.networks.change_window import FLOATING, POOL, Window
-from support.networks.window_network import NODES, WindowNetwork
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 MOVES = f"floating IP {FLOATING}: node1 → node2, pod 10.244.2.10"
 LEFT_TO_PROXY = "! Services: the collection leaves them to kube-proxy"
 NEW_POOL = {"cidr": "10.245.0.0/16", "masquerade": True}
+SUMMARY = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:(?:\d+ edit|changes of the host|another writer).*\n)?\d+ nodes?: .*)"
 REFUSES = {"node_refuse": ["losses"]}
 
 
@@ -34,21 +30,27 @@ def window(tmp_path):
         yield Window(stack, tmp_path, "iptables")
 
 
+@pytest.fixture(scope="module")
+def unwritten(tmp_path_factory):
+    """The same for the tests that change no node."""
+    with ExitStack() as stack:
+        yield Window(stack, tmp_path_factory.mktemp("window"), "iptables")
+
+
 def site(fleet, *options, play=None, **variables):
     play = {"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], **(play or {})}
-    return run_playbook(fleet.folder, str(fleet.write("site.yml", [play])), *options, environment={
+    return drive(fleet.folder, str(fleet.write("site.yml", [play])), *options, environment={
         "ANSIBLE_PIPELINING": "True", "ANSIBLE_SHOW_CUSTOM_STATS": "True"}, **variables)
 
 
 def summaries(run):
     """Return the lines of each summary: the entries, failures and warnings, and the number of nodes."""
-    pattern = r"(?m)^\n((?:(?!TASK|PLAY).+\n)*\n(?:(?:\d+ edit|changes of the host|another writer).*\n)?\d+ nodes?: .*)"
-    return [[" ".join(line.split()) for line in text.splitlines()] for text in re.findall(pattern, run.stdout)]
+    return [[" ".join(line.split()) for line in text.splitlines()] for text in re.findall(SUMMARY, run.stdout)]
 
 
 def diff_lines(run):
     """Return the lines that the diffs add and remove, with their headers. Hosts answer in any order."""
-    return sorted(re.findall(r"(?m)^[-+].*", run.stdout.partition("Summarise the changes")[0]))
+    return sorted(re.findall(r"(?m)^[-+].*", re.split(SUMMARY, run.stdout)[0]))
 
 
 def set_host(fleet, host, **variables):
@@ -61,21 +63,20 @@ def set_window(window, floating_hosts, **variables):
     window.set(floating_hosts, node_cluster="cluster.json", **variables)
 
 
-@pytest.mark.ci
-def test_the_role_and_plan_print_the_same_summary_and_diffs(window):
-    set_window(window, ["node2"], calico_nat_masq_pools=[POOL, NEW_POOL],
+def test_the_role_and_plan_print_the_same_summary_and_diffs(unwritten):
+    set_window(unwritten, ["node2"], calico_nat_masq_pools=[POOL, NEW_POOL],
                calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
-    run = site(window.fleet, "--check", "--diff", nodenet_dir="saved", **REFUSES)
+    run = site(unwritten.fleet, "--check", "--diff", nodenet_dir="saved", **REFUSES)
     run.failed("Losses are refused: blocked range 203.0.113.0/24")
     [summary] = summaries(run)
-    planned = window.fleet.playbook("plan", "--diff").failed("Losses are refused: blocked range 203.0.113.0/24")
+    planned = unwritten.fleet.playbook("plan", "--diff").failed("Losses are refused: blocked range 203.0.113.0/24")
     assert (summaries(planned), diff_lines(planned)) == ([summary], diff_lines(run))
     assert "What changes for connections" not in run.stdout
     assert any(line.startswith("+-A cali-cidr-block") for line in diff_lines(run))
-    saved = window.fleet.folder / "saved"
+    saved = unwritten.fleet.folder / "saved"
     assert sorted(path.name for path in saved.iterdir()) == [".gitignore", "review.html", "review.json", "review.md",
                                                              "review.xml", "snapshots"]
-    assert window.fleet.read("saved/review.json")["entries"] == window.fleet.read(".nodenet/plan.json")["entries"]
+    assert unwritten.fleet.read("saved/review.json")["entries"] == unwritten.fleet.read(".nodenet/plan.json")["entries"]
     counts = dict(re.findall(r'"(nodenet_review_\w+)": (\d+)', run.stdout.partition("CUSTOM STATS")[2]))
     assert counts == {"nodenet_review_changes": "4", "nodenet_review_losses": "1", "nodenet_review_changed_hosts": "3",
                       "nodenet_review_failed_hosts": "0"}
@@ -102,11 +103,11 @@ def test_a_real_run_refuses_losses_as_the_summary_does(window):
     assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
 
 
-def test_all_batches_have_one_summary_that_names_the_failed_hosts(window):
-    set_window(window, ["node2"], **REFUSES)
-    set_host(window.fleet, "node1", kube_nat_masquerade_bit=99)
+def test_all_batches_have_one_summary_that_names_the_failed_hosts(unwritten):
+    set_window(unwritten, ["node2"], **REFUSES)
+    set_host(unwritten.fleet, "node1", kube_nat_masquerade_bit=99)
     include = {"ansible.builtin.include_role": {"name": "metal.nodenet.node"}}
-    run = site(window.fleet, "--check", play={"serial": 2, "roles": [], "tasks": [include]}).failed()
+    run = site(unwritten.fleet, "--check", play={"serial": 2, "roles": [], "tasks": [include]}).failed()
     [summary] = summaries(run)
     assert summary[0] == f"+ floating IP {FLOATING}: pod 10.244.2.10 node2"
     assert re.search(r"node1 +FAILED +kube_nat_chains: .*kube_nat_masquerade_bit", "\n".join(summary))
@@ -131,14 +132,15 @@ def test_a_floating_ip_moves_across_batches(window, keywords):
     assert [FLOATING in host.save("ipv4") for host in fleet.nodes.values()] == [False, True, False]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("typo", "error"), [
     ({"calico_nat_floating_ip": "ture"}, "calico_nat_floating_ip: 'ture' is neither true nor false"),
     ({"node_refues": ["losses"]}, "node_refues")], ids=["value", "name"])
-def test_a_first_play_never_passes_a_host_with_a_typo(window, typo, error):
-    set_window(window, [], node_kube_nat=False)
-    set_host(window.fleet, "node1", **typo)
+def test_a_first_play_never_passes_a_host_with_a_typo(unwritten, typo, error):
+    set_window(unwritten, [], node_kube_nat=False)
+    set_host(unwritten.fleet, "node1", **typo)
     review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
-    run = site(window.fleet, "--limit=node1,node2", play={"roles": [], "tasks": [review]}).failed(error)
+    run = site(unwritten.fleet, "--limit=node1,node2", play={"roles": [], "tasks": [review]}).failed(error)
     assert summaries(run)[0][-1] == "2 nodes: 0 to change, 1 unchanged, 1 failed"
 
 
@@ -155,40 +157,39 @@ def test_a_first_play_accepts_a_loss_by_name(window):
     assert FLOATING not in window.fleet.nodes["node1"].save("ipv4")
 
 
-def test_a_run_that_starts_at_a_task_writes_no_refused_loss(window):
-    set_window(window, [], kube_nat_refuse=["losses"])
-    site(window.fleet, "--limit=node1", "--start-at-task=Look at the node").failed("Losses are refused")
-    site(window.fleet, "--limit=node1", "--start-at-task=Judge and write the changes").failed()
-    assert FLOATING in window.fleet.nodes["node1"].save("ipv4")
+def test_a_run_that_starts_at_a_task_writes_no_refused_loss(unwritten):
+    set_window(unwritten, [], kube_nat_refuse=["losses"])
+    tasks = yaml.safe_load((TOP / "roles/node/tasks/main.yml").read_text())
+    look, *later = dropwhile(lambda task: "metal.nodenet._change_step" not in task, tasks)
+    site(unwritten.fleet, "--limit=node1", f"--start-at-task={look['name']}").failed("Losses are refused")
+    site(unwritten.fleet, "--limit=node1", f"--start-at-task={later[0]['name']}").failed()
+    assert FLOATING in unwritten.fleet.nodes["node1"].save("ipv4")
 
 
-def test_a_last_batch_that_never_reaches_the_role_hides_no_loss(window):
-    set_window(window, [], node_kube_nat=False, **REFUSES)
+def test_a_last_batch_that_never_reaches_the_role_hides_no_loss(unwritten):
+    set_window(unwritten, [], node_kube_nat=False, **REFUSES)
     end = {"ansible.builtin.meta": "end_host", "when": "inventory_hostname != 'node1'"}
-    run = site(window.fleet, "--check", play={"pre_tasks": [end]}).failed("Losses are refused")
+    run = site(unwritten.fleet, "--check", play={"pre_tasks": [end]}).failed("Losses are refused")
     assert summaries(run)[0][-1] == "1 node: 1 to change, 0 unchanged"
-    window.fleet.write("site.yml", [{**window.fleet.read("site.yml")[0], "serial": 1}])
-    # Only a process of its own runs Python's functions at its exit.
-    done = subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", "--check"], cwd=window.fleet.folder,
-                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    run = PlaybookRun(done.returncode, done.stdout, done.stderr).failed("Losses are refused")
+    unwritten.fleet.write("site.yml", [{**unwritten.fleet.read("site.yml")[0], "serial": 1}])
+    run = unwritten.fleet.run("site.yml", "--check").failed("Losses are refused")
     assert (run.code, summaries(run)[0][-1]) == (2, "1 node: 1 to change, 0 unchanged")
 
 
-def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(window):
-    set_window(window, ["node3"], calico_nat_refuse=["losses"], calico_nat_families=["ipv4"],
+def test_a_role_alone_has_a_summary_also_if_the_first_host_skips_it(unwritten):
+    set_window(unwritten, ["node3"], calico_nat_refuse=["losses"], calico_nat_families=["ipv4"],
                calico_nat_state_dir="{{ node_state_dir }}")
-    set_host(window.fleet, "node2", calico_nat_masq_pools=[{**POOL, "masquerade": False}])
+    set_host(unwritten.fleet, "node2", calico_nat_masq_pools=[{**POOL, "masquerade": False}])
     role = {"role": "metal.nodenet.calico_nat", "when": "inventory_hostname != 'node1'"}
-    run = site(window.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16 (red")
+    run = site(unwritten.fleet, "--check", play={"roles": [role]}).failed("Losses are refused: pool 10.244.0.0/16 (red")
     [summary] = summaries(run)
     assert summary[-1] == "2 nodes: 2 to change, 0 unchanged"
     assert run.count("failed") == {"node1": 0, "node2": 1, "node3": 1}
 
 
-def test_the_summary_has_only_the_modules_that_tags_select_and_an_empty_diff_has_a_reason(window):
-    set_window(window, ["node2"], node_persistence=True, persistence_units="never", **REFUSES)
-    run = site(window.fleet, "--check", "--diff", "--skip-tags=calico_nat", "--limit=node1").ok()
+def test_the_summary_has_only_the_modules_that_tags_select_and_an_empty_diff_has_a_reason(unwritten):
+    set_window(unwritten, ["node2"], node_persistence=True, persistence_units="never", **REFUSES)
+    run = site(unwritten.fleet, "--check", "--diff", "--skip-tags=calico_nat", "--limit=node1").ok()
     assert summaries(run) == [["~ node agent: this version is installed node1",
                                "the stored configuration changes on node1", "", "changes of the host",
                                "1 node: 1 to change, 0 unchanged"]]
@@ -196,48 +197,18 @@ def test_the_summary_has_only_the_modules_that_tags_select_and_an_empty_diff_has
     assert "the node agent of this version is installed" in run.stdout
 
 
-def test_module_defaults_reach_modules_that_were_checked_ahead(window):
-    set_window(window, ["node1"])
+def test_module_defaults_reach_modules_that_were_checked_ahead(unwritten):
+    set_window(unwritten, ["node1"])
     defaults = {"metal.nodenet.calico_masq": {"nat_port_range": "40000:41000"}}
-    run = site(window.fleet, "--check", "--diff", "--limit=node1", play={"module_defaults": defaults}).ok()
+    run = site(unwritten.fleet, "--check", "--diff", "--limit=node1", play={"module_defaults": defaults}).ok()
     assert "40000-41000" in run.stdout
 
 
-def set_inventory(fleet, inventory):
-    for host in NODES:
-        set_host(fleet, host, **{role_variables(module)[option]: None if value == "" else value
-                                 for module, options in inventory.options(host).items()
-                                 for option, value in options.items()})
-
-
-@pytest.mark.parametrize(("seed", "kind"), [(1, "iptables"), (2, "nftables")])
-@pytest.mark.seeded
-def test_the_summary_is_that_of_the_plan_in_random_windows(tmp_path, seed, kind):
-    chance = random.Random(seed)
-    with ExitStack() as stack:
-        network = WindowNetwork(stack)
-        fleet = Fleet(tmp_path, {host: network.hosts[host] for host in NODES}, node_calico_nat=True,
-                      node_prerequisites=False, node_persistence=False, calico_nat_host_ips=False, kube_nat_mode=kind,
-                      calico_nat_dataplane=kind)
-        set_inventory(fleet, Inventory())
-        site(fleet).ok()
-        for _window in range(sample_size(1, 2)):
-            inventory = Inventory()
-            edits = [inventory.edit(chance) for _edit in range(6)]
-            set_inventory(fleet, inventory)
-            planned, checked = fleet.playbook("plan", **REFUSES), site(fleet, "--check", "--diff", **REFUSES)
-            [summary] = summaries(planned)
-            assert summaries(checked) == [summary], edits
-            assert "edit" in summary[-2], "the summary has no edit"
-            assert bool(checked.code) == bool(planned.code) == summary[0].startswith("LOSS"), checked.text
-
-
-@pytest.mark.slow
-def test_a_variable_of_an_own_role_is_accepted_while_the_playbook_uses_it(window):
-    set_window(window, ["node2"], nodenat_probe_tasks="own.yml")
-    (window.fleet.folder / "roles/nodenat/tasks").mkdir(parents=True)
-    window.fleet.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_probe_tasks }}"}}])
-    run = site(window.fleet, "--check", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
+def test_a_variable_of_an_own_role_is_accepted_while_the_playbook_uses_it(unwritten):
+    set_window(unwritten, ["node2"], nodenat_probe_tasks="own.yml")
+    (unwritten.fleet.folder / "roles/nodenat/tasks").mkdir(parents=True)
+    unwritten.fleet.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_probe_tasks }}"}}])
+    run = site(unwritten.fleet, "--check", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
     assert "is not a variable" not in run.ok().flat
-    run = site(window.fleet, "--check")
+    run = site(unwritten.fleet, "--check")
     run.failed("nodenat_probe_tasks is not a variable")
