@@ -77,8 +77,10 @@ def _probing(_variables: _Variables) -> list[str]:
     return list(begun.hosts) if begun else []
 
 
-def _has_next_round(_variables: _Variables) -> bool:
-    return next_round(current_entries()) is not None
+def _has_next_round(variables: _Variables) -> bool:
+    """Return whether a round is due that can begin. Only a host of the batch begins it, and all may have left."""
+    remaining = set(map(str, variables["ansible_play_hosts"]))
+    return not remaining.isdisjoint(running_batch().members) and next_round(current_entries()) is not None
 
 
 def _title(_variables: _Variables) -> str:
