@@ -21,11 +21,11 @@ _DETECT_LOCAL = {"cidrs": ["10.244.0.0/16", "fd00:244::/56"]}
 
 
 class Site:
-    """Two dual-stack nodes with rules, and one way to review a change and to write it."""
+    """Dual-stack nodes with rules, and one way to review a change and to write it."""
 
-    def __init__(self, stack, folder, way):
+    def __init__(self, stack, folder, way, hosts=HOSTS, fleet_class=Fleet):
         self.way, self.folder = way, folder
-        self.fleet = Fleet(folder, {name: stack.enter_context(node()) for name in HOSTS})
+        self.fleet = fleet_class(folder, {name: stack.enter_context(node()) for name in hosts})
         for number, host in enumerate(self.fleet.nodes.values(), 11):
             host.add_interface("eth0", [f"192.0.2.{number}/24", f"2001:db8::{number}/64"])
             host.add_interface("eth1", [f"203.0.113.{number}/24", f"2001:db8:1::{number}/64"])

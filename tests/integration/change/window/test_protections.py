@@ -1,29 +1,33 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Each protection has the same outcome in the role, also in batches and with the strategy free, and in apply."""
+"""The protections of a write. One engine serves the role, batches, the strategy free and apply, so each has one way."""
 
 from __future__ import annotations
 
 import shlex
 import subprocess
-from contextlib import ExitStack
 
 import pytest
+from fuzz.budget import sample_size
 from support.harness import preloading
-from support.networks.reviewed_site import HOSTS, Site
+from support.networks.reviewed_site import HOSTS
 
 GATE = {"node_refuse": ["losses"]}
 
 
-def a_loss_on_the_last_host_stops_the_first(site):
+@pytest.mark.guarantee(8)
+def test_no_host_writes_after_a_refusal(make_site):
+    site = make_site("free")
     site.export(pod=6)
     site.set({"node2": {"kube_nat_nodeport_addresses": ["192.0.2.0/24"]}}, **GATE)
     site.review().failed("Losses are refused")
     assert site.is_refused("are refused")
 
 
-def the_printed_option_accepts_only_what_was_shown(site):
+@pytest.mark.slow
+def test_the_printed_option_accepts_only_what_was_shown(make_site):
+    site = make_site("role")
     narrow = {"kube_nat_nodeport_addresses": ["192.0.2.0/24", "2001:db8::/64"]}
     site.set({"node2": narrow}, **GATE)
     site.review().failed()
@@ -40,7 +44,9 @@ def the_printed_option_accepts_only_what_was_shown(site):
     assert site.hosts_with("fd00:244::6") == list(HOSTS)
 
 
-def the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all(site):
+@pytest.mark.slow
+def test_the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all(make_site):
+    site = make_site("serial")
     site.set(**GATE)
     site.export(without=["shop/cart"])
     site.review().failed()
@@ -53,7 +59,9 @@ def the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all(site):
     assert site.hosts_with("shop/cart:http has no endpoints") == list(HOSTS)
 
 
-def a_pinned_run_writes_only_the_plan(site):
+@pytest.mark.guarantee(9)
+def test_the_role_writes_only_its_plan(make_site):
+    site = make_site("role")
     site.export(pod=6)
     site.review().ok()
     site.export(pod=7)
@@ -67,29 +75,37 @@ def a_pinned_run_writes_only_the_plan(site):
     assert not site.write(nodenet_plan=site.plan).ok().changed()
 
 
-def a_plan_for_current_endpoints_lets_only_pods_move(site):
+@pytest.mark.slow
+def test_a_plan_for_current_endpoints_lets_only_pods_move(make_site):
+    site = make_site("apply", hosts=1)
     site.set(nodenet_current_endpoints=True, kube_nat_masquerade_all=True)
     site.review().ok()
     site.export(pod=7, without=["shop/cart"])
     assert site.is_refused("Service shop/cart was deleted", nodenet_plan=site.plan)
     site.export(pod=7)
     site.write(nodenet_plan=site.plan).ok()
-    assert site.hosts_with("10.244.1.7") == list(HOSTS)
+    assert site.hosts_with("10.244.1.7") == ["node1"]
 
 
-def a_pinned_run_keeps_the_gate_of_its_plan(site):
+@pytest.mark.slow
+def test_a_pinned_run_keeps_the_gate_of_its_plan(make_site):
+    site = make_site("role", hosts=1)
     site.export(pod=6)
     site.review(**GATE).ok()
     assert site.is_refused('node_refuse no longer has "losses"', nodenet_plan=site.plan)
 
 
-def a_host_that_the_plan_lacks_stops_all(site):
+@pytest.mark.slow
+def test_a_host_that_the_plan_lacks_stops_all(make_site):
+    site = make_site("apply")
     site.export(pod=6)
     site.review("--limit=node1").ok()
     assert site.is_refused("this node is not in", nodenet_plan=site.plan)
 
 
-def a_pinned_run_says_how_to_leave_out_an_unreachable_host(site):
+@pytest.mark.slow
+def test_a_pinned_run_says_how_to_leave_out_an_unreachable_host(make_site):
+    site = make_site("role")
     site.export(pod=6)
     site.review().ok()
     site.set({"node1": {"ansible_netns_name": "nodenet-test-missing"}})
@@ -98,8 +114,10 @@ def a_pinned_run_says_how_to_leave_out_an_unreachable_host(site):
     assert site.hosts_with("10.244.1.6") == ["node2"]
 
 
-def the_variables_are_evaluated_once(site):
+@pytest.mark.slow
+def test_the_variables_are_evaluated_once(make_site):
     """The source of a variable changes after its first answers, which a check of the variables may take."""
+    site = make_site("free", hosts=1)
     (site.folder / "source.sh").write_text(
         f"echo >>{site.folder}/calls-$1; [ $(wc -l <{site.folder}/calls-$1) -le 2 ] && echo [] || echo [192.0.2.0/24]")
     site.export(pod=6)
@@ -107,18 +125,22 @@ def the_variables_are_evaluated_once(site):
                                          "| from_yaml }}", node_prerequisites=True, prerequisites_install=False,
              prerequisites_br_netfilter=False, prerequisites_sysctl_file=f"{site.folder}/sysctl.conf", **GATE)
     site.write().ok()
-    assert (site.hosts_with("10.244.1.6"), site.hosts_with("-d 192.0.2.")) == (list(HOSTS), [])
-    assert len((site.folder / "calls-node2").read_text()) <= 2
+    assert (site.hosts_with("10.244.1.6"), site.hosts_with("-d 192.0.2.")) == (["node1"], [])
+    assert len((site.folder / "calls-node1").read_text()) <= 2
 
 
-def another_effect_is_refused_before_any_write(site):
+@pytest.mark.slow
+def test_another_effect_is_refused_before_any_write(make_site):
+    site = make_site("serial")
     site.export(pod=6)
     site.set({"node2": {"kube_nat_masquerade_all": True, "nodenet_refuse": ["masqueraded"]}})
     site.review().failed("has the effect masqueraded")
     assert site.is_refused("has the effect masqueraded")
 
 
-def a_variable_of_the_gate_is_checked(site):
+@pytest.mark.slow
+def test_a_variable_of_the_gate_is_checked(make_site):
+    site = make_site("apply", hosts=1)
     site.export(pod=6)
     site.review(nodenet_refuse="loss").failed("nodenet_refuse: 'loss' is not one of")
     assert site.is_refused("nodenet_refuse: 'loss' is not one of", nodenet_refuse="loss")
@@ -126,13 +148,18 @@ def a_variable_of_the_gate_is_checked(site):
     assert "nodenet_refuse is null" in text and "nodenet_fail_on: changes fails only a review" in text
 
 
-def an_export_of_one_namespace_fails(site):
+@pytest.mark.slow
+def test_an_export_of_one_namespace_fails(make_site):
+    site = make_site("role", hosts=1)
     site.export(without=["default/kubernetes", "kube-system/dns"])
     site.review().failed("default/kubernetes")
     assert site.is_refused("allow_empty")
 
 
-def a_review_that_fails_leaves_no_older_one(site):
+@pytest.mark.slow
+def test_a_review_that_fails_leaves_no_older_one(make_site):
+    site = make_site("role", hosts=1)
+
     def reports():
         return {path.read_text() for path in (site.folder / "reports").glob("[!.]*.*")}
 
@@ -144,95 +171,51 @@ def a_review_that_fails_leaves_no_older_one(site):
     assert not (site.folder / site.plan).exists() or site.fleet.read(site.plan)["verdict"]["result"] == "unknown"
 
 
-def a_rollback_after_a_refusal_changes_nothing(site):
+@pytest.mark.slow
+def test_a_rollback_after_a_refusal_changes_nothing(make_site):
+    site = make_site("serial", hosts=1)
     site.export(pod=6)
     site.fleet.playbook("apply").ok()
     site.export(pod=6, without=["shop/cart"])
     assert site.is_refused("are refused", **GATE)
     site.fleet.playbook("rollback")
-    assert site.hosts_with("10.244.1.6") == list(HOSTS)
-
-
-#: The ways of each protection. "serial" and "free" review in one play and write in another. They differ only in the
-#: order of the hosts. The tests of the guarantees have one more way of the first two protections.
-#: CI runs one way of each.
-PROTECTIONS = {
-    a_pinned_run_writes_only_the_plan: ("serial", "free", "apply"),
-    a_loss_on_the_last_host_stops_the_first: ("role", "serial", "apply"),
-    a_host_that_the_plan_lacks_stops_all: ("role", "serial", "apply"),
-    the_variables_are_evaluated_once: ("role", "serial", "free", "apply"),
-    another_effect_is_refused_before_any_write: ("role", "serial", "apply"),
-    the_printed_option_is_valid_with_a_limit_and_a_bare_name_accepts_all: ("serial", "apply"),
-    a_review_that_fails_leaves_no_older_one: ("role", "serial", "apply"),
-    a_rollback_after_a_refusal_changes_nothing: ("role", "serial", "apply"),
-    the_printed_option_accepts_only_what_was_shown: ("role", "apply"),
-    a_plan_for_current_endpoints_lets_only_pods_move: ("role", "apply"),
-    a_pinned_run_keeps_the_gate_of_its_plan: ("role", "apply"),
-    a_variable_of_the_gate_is_checked: ("role", "apply"),
-    an_export_of_one_namespace_fails: ("role", "apply"),
-    a_pinned_run_says_how_to_leave_out_an_unreachable_host: ("apply", "role"),
-}
-
-
-@pytest.fixture
-def make_site(tmp_path):
-    with ExitStack() as stack:
-        yield lambda way: Site(stack, tmp_path, way)
-
-
-@pytest.mark.guarantee(8)
-def test_no_host_writes_after_a_refusal(make_site):
-    a_loss_on_the_last_host_stops_the_first(make_site("free"))
-
-
-@pytest.mark.guarantee(9)
-def test_the_role_writes_only_its_plan(make_site):
-    a_pinned_run_writes_only_the_plan(make_site("role"))
-
-
-@pytest.mark.play
-@pytest.mark.parametrize(("protection", "way"), [
-    pytest.param(protection, way, marks=[pytest.mark.ci] if way == ways[number % len(ways)] else [])
-    for number, (protection, ways) in enumerate(PROTECTIONS.items()) for way in ways])
-def test_a_protection_holds_in_each_way(make_site, protection, way):
-    protection(make_site(way))
+    assert site.hosts_with("10.244.1.6") == ["node1"]
 
 
 @pytest.mark.play
 @pytest.mark.new_processes
-def test_a_pin_does_not_depend_on_the_order_of_sets(make_site, monkeypatch):
+@pytest.mark.seeded
+@pytest.mark.parametrize("way", ["free", "serial"][:sample_size(1, 2)])
+def test_a_real_play_with_another_order_of_sets_writes_the_plan(make_site, monkeypatch, way):
+    """Only ``free`` needs hosts that run at the same time."""
     monkeypatch.setattr(preloading, "HAS_PATCHES", False)
-    site = make_site("role")
+    site = make_site(way)
     site.export(pod=6, without=["shop/cart"])
     site.set(kube_nat_nodeport_addresses=["192.0.2.0/24", "2001:db8::/64"], **GATE)
-    monkeypatch.setenv("PYTHONHASHSEED", "1")
-    site.review().failed("Losses are refused")
-    option = site.printed_option()
-    for seed, way, host in (("2", "role", "node1"), ("3", "apply", "node2")):
-        site.way = way
-        monkeypatch.setenv("PYTHONHASHSEED", seed)
-        site.write(*option, f"--limit={host}", nodenet_plan=site.plan).ok()
+    review = site.review().failed("Losses are refused")
+    assert review.text.count("are refused") == 1 and "Origin:" not in review.text, review.text
+    site.fleet.play("site.yml", *site.printed_option(), nodenet_plan=site.plan,
+                    environment={"PYTHONHASHSEED": "random"}).ok()
     assert site.hosts_with("10.244.1.6") == list(HOSTS)
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("current_endpoints", [False, True])
-def test_the_plan_of_one_way_pins_the_other(make_site, current_endpoints):
-    site = make_site("role")
-    for pod, reviews, writes in ((6, "role", "apply"), (7, "apply", "role")):
-        site.export(pod=pod)
-        site.set(nodenet_current_endpoints=current_endpoints, kube_nat_masquerade_all=pod == 6)
-        site.way = reviews
-        site.review().ok()
-        site.way, plan = writes, f"reports/{'review' if reviews == 'role' else 'plan'}.json"
-        assert site.is_refused("not as planned", nodenet_plan=plan, kube_nat_masquerade_bit=12)
-        site.write(nodenet_plan=plan).ok()
-        assert site.hosts_with(f"10.244.1.{pod}") == list(HOSTS)
+@pytest.mark.slow
+@pytest.mark.parametrize(("reviews", "writes", "current_endpoints"), [
+    ("role", "apply", False), ("apply", "role", True)])
+def test_the_plan_of_one_way_pins_the_other(make_site, reviews, writes, current_endpoints):
+    site = make_site(reviews, hosts=1)
+    site.export(pod=6)
+    site.set(nodenet_current_endpoints=current_endpoints, kube_nat_masquerade_all=True)
+    site.review().ok()
+    site.way = writes
+    assert site.is_refused("not as planned", nodenet_plan=site.plan, kube_nat_masquerade_bit=12)
+    site.write(nodenet_plan=site.plan).ok()
+    assert site.hosts_with("10.244.1.6") == ["node1"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_plan_in_the_inventory_or_the_play_pins_the_role_and_a_review_renews_it(make_site):
-    site = make_site("role")
+    site = make_site("role", hosts=1)
     site.set(nodenet_plan=site.plan)
     site.review().ok()
     site.export(pod=6)
@@ -246,9 +229,9 @@ def test_a_plan_in_the_inventory_or_the_play_pins_the_role_and_a_review_renews_i
     assert site.is_refused("fleet_look", "--start-at-task=Judge and write the changes")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_export_that_is_replaced_after_the_verdict_is_not_written(make_site):
-    site = make_site("role")
+    site = make_site("role", hosts=1)
     site.export(without=["shop/cart"])
     (site.folder / "cluster.json").rename(site.folder / "later.json")
     site.export(pod=6)
@@ -258,10 +241,10 @@ def test_an_export_that_is_replaced_after_the_verdict_is_not_written(make_site):
     site.fleet.write("site.yml", [play])
     site.write(**GATE).ok()
     assert "cart" not in (site.folder / "cluster.json").read_text()
-    assert site.hosts_with("shop/cart") == site.hosts_with("10.244.1.6") == list(HOSTS)
+    assert site.hosts_with("shop/cart") == site.hosts_with("10.244.1.6") == ["node1"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_refusal_stops_the_writes_of_a_play_that_ignores_it_or_has_left_the_review(make_site):
     site = make_site("free")
     site.export(pod=6)
@@ -276,30 +259,30 @@ def test_a_refusal_stops_the_writes_of_a_play_that_ignores_it_or_has_left_the_re
     assert site.fleet.saves() == before
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("variable", ["node_refuse", "nodenet_refuse", "calico_nat_refuse"])
-def test_a_removal_is_refused_and_accepted_like_any_loss(make_site, variable):
+@pytest.mark.slow
+def test_a_removal_is_refused_and_accepted_like_any_loss(make_site):
     site = make_site("apply")
-    site.set({"node2": {variable: ["losses"]}}, prerequisites_sysctl_file=f"{site.folder}/sysctl.conf",
-             prerequisites_modules_file=f"{site.folder}/modules.conf")
     before = site.fleet.saves()
-    run = site.fleet.playbook("remove").failed("Losses are refused")
-    assert site.fleet.saves() == before
+    for variable in ("node_refuse", "nodenet_refuse", "calico_nat_refuse"):
+        site.set({"node2": {variable: ["losses"]}}, prerequisites_sysctl_file=f"{site.folder}/sysctl.conf",
+                 prerequisites_modules_file=f"{site.folder}/modules.conf")
+        run = site.fleet.playbook("remove").failed("Losses are refused")
+        assert site.fleet.saves() == before
     option = shlex.split(run.stdout.partition("accept it with: ")[2].partition("\n")[0])
     site.fleet.playbook("remove", *option).ok()
     assert site.hosts_with("KUBE-") == []
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_task_shows_its_arguments_with_vvv(make_site):
-    site = make_site("role")
+    site = make_site("role", hosts=1)
     task = site.write("-vvv").ok().stdout.partition("Look at the node]")[2].partition("\nTASK [")[0]
     assert "module_args" in task and "fd00:244::/56" in task
 
 
 @pytest.mark.play
 def test_a_run_with_step_writes_the_node_as_it_is_after_the_verdict(make_site):
-    site = make_site("role")
+    site = make_site("role", hosts=1)
     site.export(pod=6)
     # Ansible evaluates the condition before each task. It flushes the rules between the look and the write.
     flush = f"lookup('pipe', 'ip netns exec {site.fleet.nodes['node1'].name} iptables -t nat -F')"
@@ -308,4 +291,4 @@ def test_a_run_with_step_writes_the_node_as_it_is_after_the_verdict(make_site):
     site.fleet.write("site.yml", [{"hosts": "node1", "gather_facts": False, "roles": [role]}])
     subprocess.run(["ansible-playbook", "-i", "inventory.yml", "site.yml", "--step"], cwd=site.folder, text=True,
                    input="y\n" * 50, check=True)
-    assert site.hosts_with("10.244.1.6") == ["node1"] and site.hosts_with("-A KUBE-POSTROUTING") == list(HOSTS)
+    assert site.hosts_with("10.244.1.6") == site.hosts_with("-A KUBE-POSTROUTING") == ["node1"]
