@@ -21,17 +21,21 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import Any, BinaryIO, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import set_forms
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.harness.ansible_versions import patch_module_args
@@ -51,7 +55,7 @@ T = TypeVar("T")
 _IPV6_SETTINGS = Path("/proc/sys/net/ipv6/conf")
 _RUNTIME_FOLDER = Path("/run/nodenet")
 
-# Each module runs in a fork of this process, and would repeat this work: a fifth of its time.
+# Each module that runs in a fork of this process would repeat this work: a fifth of its time.
 result_cache._code_version()
 import_package("module_utils")
 for _profile in ("legacy_c2m", "legacy_m2c"):
@@ -61,6 +65,10 @@ for _profile in ("legacy_c2m", "legacy_m2c"):
 
 class Node:
     """One network namespace. :meth:`close` deletes it with all its rules."""
+
+    #: Whether the modules that write rules may run in the process of the test. That is faster than a fork.
+    #: The ``conftest.py`` of a folder sets it for the tests that neither patch nor kill a module.
+    shares_process = False
 
     def __init__(self, backend: str = "nft", mode: str = "iptables") -> None:
         self.backend = backend
@@ -170,7 +178,12 @@ class Node:
     def run_module(self, module: ModuleType, arguments: Mapping[str, Any], check: bool = False,
                    environment: Mapping[str, str] | None = None, user: int = 0) -> Result:
         """Run a module with exactly these arguments."""
-        code, output = self._fork(lambda: _run_module(module, check, arguments), environment, user)
+        run = partial(_run_module, module, check, arguments)
+        is_alone = threading.active_count() == 1
+        if self.shares_process and _writes_rules(module) and is_alone and not environment and not user:
+            code, output = self._enter(run)
+        else:
+            code, output = self._fork(run, environment, user)
         assert output.strip(), f"the module said nothing (exit {code})"
         result: Result = json.loads(output.strip().splitlines()[-1])
         assert "traceback" not in result, result["traceback"]
@@ -226,6 +239,22 @@ class Node:
         with ThreadPoolExecutor(1) as pool:
             return pool.submit(run).result()
 
+    def _enter(self, action: Callable[[], None]) -> tuple[int, str]:
+        """Run a module in this process, in the namespace. Return its exit code and output."""
+        code, output = 0, io.StringIO()
+        with open("/proc/thread-self/ns/net", "rb") as own_namespace, contextlib.redirect_stdout(output):
+            try:
+                _forget_node()
+                enter_namespace(self.name)
+                action()
+            except SystemExit as stop:
+                code = int(stop.code or 0)
+            finally:
+                _set_namespace(own_namespace)
+                _forget_node()
+                gc.enable()
+        return code, output.getvalue()
+
     def _fork(self, action: Any, environment: Mapping[str, str] | None, user: int) -> tuple[int, str]:
         """Run a function in a child process in the namespace. Return its exit code and output."""
         read_end, write_end = os.pipe()
@@ -277,8 +306,18 @@ def node(backend: str = "nft", mode: str = "iptables") -> Iterator[Node]:
         one.close()
 
 
+def _writes_rules(module: ModuleType) -> bool:
+    return module.__name__.rpartition(".")[2] in MODULE_ORDER
+
+
+def _forget_node() -> None:
+    """Forget what a process learns about its node: how busy it is, and which sets its nft writes."""
+    contention._activity.__init__()
+    set_forms._try_command.cache_clear()
+
+
 def _run_module(module: ModuleType, check: bool, arguments: Mapping[str, Any]) -> None:
-    if module.__name__.rpartition(".")[2] in MODULE_ORDER:
+    if _writes_rules(module):
         arguments = packed(arguments)
     # A process that has imported Ansible's controller displays the warnings of a module, and does not return them.
     with contextlib.redirect_stderr(sys.stdout), patch_module_args(
@@ -288,10 +327,13 @@ def _run_module(module: ModuleType, check: bool, arguments: Mapping[str, Any]) -
 
 def enter_namespace(name: str) -> None:
     """Move this thread to a network namespace."""
-    libc = ctypes.CDLL(None, use_errno=True)
     with open(f"/run/netns/{name}", "rb") as namespace:
-        if libc.setns(namespace.fileno(), _CLONE_NEWNET) != 0:
-            raise OSError(ctypes.get_errno(), f"setns {name}")
+        _set_namespace(namespace)
+
+
+def _set_namespace(namespace: BinaryIO) -> None:
+    if ctypes.CDLL(None, use_errno=True).setns(namespace.fileno(), _CLONE_NEWNET) != 0:
+        raise OSError(ctypes.get_errno(), f"setns {namespace.name}")
 
 
 def _is_settled(link: str) -> bool:
