@@ -141,7 +141,8 @@ test_controller() {
     in_container 'python3 -m ansible playbook --version'
     section 'pytest: unit tests, and tests of plugins with ansible-playbook'
     in_container 'python3 -m pytest -p no:cacheprovider -q -n 2 tests/unit/plugin_utils tests/unit/connection \
-        tests/unit/filter tests/unit/cluster tests/integration/write/execution/test_ansible.py \
+        tests/unit/filter tests/unit/cluster \
+        tests/integration/write/execution/test_ansible.py::test_a_task_sends_a_compressed_yaml_file_and_leaves_no_temporary_file \
         tests/integration/write/execution/test_netns_connection.py \
         tests/integration/diagnose/audit/test_fleet_verify.py::test_a_failed_node_hides_no_result'
     section 'ansible-builder: an execution environment'

@@ -78,15 +78,20 @@ def run_playbook(folder: Path, playbook: str, *options: str, environment: Mappin
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
-def run_plays(folder: Path, plays: Sequence[dict[str, Any]], nodes: Mapping[str, Node], *options: str,
-              environment: Mapping[str, str] | None = None, **variables: Any) -> PlaybookRun:
-    """Run plays on these nodes. ``variables`` become extra variables."""
+def write_plays(folder: Path, plays: Sequence[dict[str, Any]], nodes: Mapping[str, Node]) -> str:
+    """Write an inventory with these nodes, and a playbook. Return the path of the playbook."""
     defaults = {"group/metal.nodenet.nodenet": {"state_dir": "{{ node_state_dir }}"}}
     playbook = folder / "playbook.yml"
     playbook.write_text(yaml.safe_dump(
         [{"gather_facts": False, "module_defaults": defaults, **play} for play in plays]))
     write_inventory(folder, nodes)
-    return run_playbook(folder, str(playbook), *options, environment=environment, **variables)
+    return str(playbook)
+
+
+def run_plays(folder: Path, plays: Sequence[dict[str, Any]], nodes: Mapping[str, Node], *options: str,
+              environment: Mapping[str, str] | None = None, **variables: Any) -> PlaybookRun:
+    """Run plays on these nodes. ``variables`` become extra variables."""
+    return run_playbook(folder, write_plays(folder, plays, nodes), *options, environment=environment, **variables)
 
 
 def changed(run: PlaybookRun) -> dict[str, int]:

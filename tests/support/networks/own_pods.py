@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from support.drivers.role import DrivenFleet
 from support.fakes.kubelet import Kubelet
-from support.harness.fleet import Fleet
 from support.harness.node import Node
 from support.harness.waiting import wait_until
 from support.packets.segment import Segment, segment
@@ -93,11 +93,11 @@ class OwnPods:
         """Return the nodes that answer for an address."""
         return [number for number, machine in self.nodes.items() if address in machine.ip("neigh", "show", "proxy")]
 
-    def fleet(self, folder: Path, **variables: Any) -> Fleet:
+    def fleet(self, folder: Path, **variables: Any) -> DrivenFleet:
         """Return an inventory without an export, and ``site.yml``."""
-        fleet = Fleet(folder, {f"node{number}": machine for number, machine in self.nodes.items()},
-                      **{"node_prerequisites": False, "persistence_units": "never", "ansible_become": False,
-                         **ENTRIES, **variables})
+        fleet = DrivenFleet(folder, {f"node{number}": machine for number, machine in self.nodes.items()},
+                            **{"node_prerequisites": False, "persistence_units": "never", "ansible_become": False,
+                               **ENTRIES, **variables})
         fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
         return fleet
 

@@ -27,9 +27,9 @@ def felix_node(kube_node: Node) -> Node:
     return kube_node
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("rule_hashes", [True, False])
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
-@pytest.mark.sampled(every=4)
 def test_audit_beside_felix_reports_no_change(felix_node: Node, rule_hashes: bool, insert_mode: str) -> None:
     before = everything(felix_node)
     for check in (True, False):
@@ -53,9 +53,9 @@ MEMBERS = [
 ]
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("module", "command", "header", "difference"), MEMBERS,
                          ids=[command for _module, command, *_rest in MEMBERS])
-@pytest.mark.sampled(every=5)
 def test_one_wrong_member_is_shown_and_repaired(felix_node: Node, module: ModuleType, command: str, header: str,
                                                 difference: list[str]) -> None:
     before = everything(felix_node)
@@ -100,8 +100,8 @@ def ids(cases: list[tuple[ModuleType, str, str, str]]) -> list[str]:
     return [f"{module.__name__.rpartition('.')[2]} {rule.split()[1]}" for module, _table, rule, _place in cases]
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize(("module", "table", "rule", "place"), MISSING, ids=ids(MISSING))
-@pytest.mark.sampled(every=16)
 def test_one_missing_rule_or_jump_is_shown_and_repaired(felix_node: Node, module: ModuleType, table: str, rule: str,
                                                         place: str) -> None:
     before = everything(felix_node)
@@ -123,6 +123,7 @@ MISPLACED = [
 ]
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("module", "table", "chain", "rule", "wrong", "right"), MISPLACED,
                          ids=[f"{rule.split()[-1]} at {wrong}" for *_others, rule, wrong, _right in MISPLACED])
 @pytest.mark.slow
@@ -146,6 +147,7 @@ COPIES = [
 ]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("module", "table", "chain", "rule", "place"), COPIES,
                          ids=[f"{rule.split()[-1]} at {place}" for *_rest, rule, place in COPIES])
 @pytest.mark.slow

@@ -88,7 +88,8 @@ def test_the_version_is_that_of_the_cluster(nft_node: Node, tmp_path: Path) -> N
         assert [warning in found for found in result["warnings"]] == ([True] if warning else [])
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("version", "field", "wireguard", "mark"), [
     ("3.33", "wireguardEnabled", True, "0x400000/0xffc00000"),
     ("3.33", "wireguardEnabledV6", True, "0x400000/0xffc00000"),

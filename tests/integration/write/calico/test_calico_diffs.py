@@ -25,6 +25,7 @@ def marked_lines(result):
         entry["before"].splitlines(), entry["after"].splitlines(), n=0) if not re.match(r"--- |\+\+\+ |@@", line)]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize(("module", "arguments", "rules_each"), [
     (floating_ip, mappings, 2), (service_loop_block, lambda addresses: {"cidrs": addresses}, 1)],

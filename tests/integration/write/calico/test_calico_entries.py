@@ -89,8 +89,8 @@ def test_random_tasks_give_the_rules_of_one_task(one, module, seed):
         assert_has(one, module, list(entries.values()), **settings)
 
 
+@pytest.mark.seeded(cases=3)
 @DATAPLANES
-@pytest.mark.sampled(every=6)
 @pytest.mark.parametrize("module", OPTION, ids=OPTION.values())
 def test_the_rules_alone_tell_entries_and_options(one, module, dataplane):
     entries = [variants[0] for variants in VARIANTS[module]]
@@ -119,6 +119,7 @@ def test_the_rules_of_a_stopped_felix_stay(one):
     assert blocks(one) == before
 
 
+@pytest.mark.seeded(cases=6)
 @pytest.mark.slow
 @pytest.mark.parametrize("path", sorted([*RECORDING.parents[1].glob("cases/*/3.3[03]*.ipset"),
                                          *RECORDING.parent.glob("*/*.nft")]),
@@ -240,6 +241,7 @@ def test_the_entries_of_a_stored_cluster_file_survive_a_reboot(nft_agent, tmp_pa
                                            pool("fd00:10:244::/48")], dataplane="nftables")
 
 
+@pytest.mark.seeded(cases=2)
 @DATAPLANES
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [[], [pool("10.1.0.0/16")]], ids=["new", "used"])
@@ -256,6 +258,7 @@ def test_entries_that_a_guard_has_rolled_back_stay_away(nft_agent, dataplane, fi
     assert_has(nft_agent.node, calico_masq, [*first, pool("10.4.0.0/16")])
 
 
+@pytest.mark.seeded(cases=3)
 @DATAPLANES
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "entry"), [

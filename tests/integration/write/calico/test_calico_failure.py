@@ -27,8 +27,6 @@ from support.fakes.shims import Shims
 from support.harness.node import LOCK, Node, Result
 from support.samples.felix import load_felix
 
-pytestmark = pytest.mark.both_backends
-
 LARGER: dict[str, Any] = {"pools": [{"cidr": f"10.{number}.0.0/16", "masquerade": True} for number in range(1, 6)]}
 #: Changes rules and sets in both families.
 ALL_LARGER: dict[str, Any] = {"pools": [*LARGER["pools"], {"cidr": "2001:db8:5::/64", "masquerade": True}],
@@ -52,9 +50,10 @@ def failed(one: Node, shims: Shims, **arguments: Any) -> Result:
     return result
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("line", [1, 2, 4, 6, 9])
 @pytest.mark.parametrize("start", ["empty", "other members", "other size", "other type"])
-@pytest.mark.sampled(every=12)
 def test_failed_ipset_restore_is_undone(nft_node: Node, shims: Shims, start: str, line: int) -> None:
     if start == "other type":
         nft_node.exec("ipset", "create", MASQ_SET, "hash:ip", "maxelem", "77")
@@ -83,7 +82,8 @@ def fail_restore_once(one: Node, shims: Shims, family: str) -> None:
                                      'echo "iptables-restore: line 1 failed" >&2; exit 1')
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.parametrize("family", ["ipv4", "ipv6"])
 @pytest.mark.parametrize("start", ["empty", "other members", "other size"])
 def test_failed_iptables_restore_also_undoes_the_sets(kube_node: Node, shims: Shims, start: str, family: str) -> None:
@@ -97,6 +97,8 @@ def test_failed_iptables_restore_also_undoes_the_sets(kube_node: Node, shims: Sh
     assert everything(kube_node) == before
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [1048576, 77])
 def test_set_that_differs_after_writing_is_undone(kube_node: Node, shims: Shims, size: int) -> None:
@@ -111,6 +113,8 @@ def test_set_that_differs_after_writing_is_undone(kube_node: Node, shims: Shims,
     assert everything(kube_node) == before
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 @pytest.mark.parametrize("inserted", [1, 60])
 @pytest.mark.slow
 def test_rules_that_others_insert_above_our_jumps_meanwhile_are_only_a_warning(kube_node: Node, shims: Shims,
@@ -130,6 +134,7 @@ printf '*nat\\n{rules}COMMIT\\n' | "$REAL" -w 30 --noflush""")
     assert kube_node.save("ipv4").count("-j ACCEPT") == inserted
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_set_that_cannot_be_destroyed_undoes_the_removal(kube_node: Node, shims: Shims) -> None:
     prepare(kube_node, calico_masq, **MASQ)
@@ -180,7 +185,6 @@ def felix(nft_node: Node, tmp_path: Path) -> Iterator[Node]:
 
 @pytest.mark.parametrize("module", [module for module in MODULES if module is not floating_ip],
                          ids=lambda module: module.__name__.rpartition(".")[2])
-@pytest.mark.sampled(every=3)
 def test_run_beside_felix_needs_takeover(felix: Node, module: Any) -> None:
     arguments = {"module": module, **MODULES[module]}
     before = everything(felix)

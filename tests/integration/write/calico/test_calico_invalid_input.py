@@ -128,13 +128,11 @@ OPTIONS = [*MASQUERADE, *METADATA, *OTHERS]
 
 
 @pytest.mark.parametrize(("module", "arguments", "words"), OPTIONS, ids=ids(OPTIONS))
-@pytest.mark.sampled(every=16)
 def test_invalid_input_is_refused(applied_node: Node, module: ModuleType, arguments: dict[str, Any],
                                   words: list[str]) -> None:
     refused(applied_node, module, arguments, words)
 
 
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("module", "arguments", "words"), MAPPINGS, ids=ids(MAPPINGS))
 def test_f098_only_plain_addresses_are_floating_ips(applied_node: Node, module: ModuleType, arguments: dict[str, Any],
                                                     words: list[str]) -> None:

@@ -14,8 +14,6 @@ from support.drivers.calico import FLOATING, LOOPS, MASQ, MODULES, apply, change
 from support.fakes.shims import Shims
 from support.harness.node import Node
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 PLACES = [(floating_ip, "nat", "PREROUTING"), (floating_ip, "nat", "OUTPUT"),
           (service_loop_block, "filter", "FORWARD")]
 JUMP = {
@@ -41,6 +39,8 @@ def add_foreign_jump(one: Node, table: str, chain: str, operation: str, number: 
     return f"-A {chain} -s 10.9.{number}.0/24 -j OTHER{number}"
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
 def test_f032_jump_moves_once_above_a_foreign_jump(kube_node: Node, shims: Shims, module: ModuleType, table: str,
@@ -67,6 +67,8 @@ def assert_unchanged(one: Node, module: ModuleType, **options: Any) -> None:
         assert (result["changed"], result["diff"]) == (False, [])
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
 @pytest.mark.slow
 def test_appended_jump_stays_between_foreign_jumps(kube_node: Node, module: ModuleType, table: str,
@@ -80,6 +82,8 @@ def test_appended_jump_stays_between_foreign_jumps(kube_node: Node, module: Modu
     assert rules(kube_node, table, chain) == [above, first, JUMP[chain], below]
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
 def test_inserted_jump_stands_at_the_head(kube_node: Node, module: ModuleType, table: str, chain: str) -> None:
@@ -95,6 +99,8 @@ def test_inserted_jump_stands_at_the_head(kube_node: Node, module: ModuleType, t
     assert rules(kube_node, table, chain) == [JUMP[chain], foreign]
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
 @pytest.mark.parametrize("module", [calico_masq, floating_ip], ids=["calico_masq", "floating_ip"])
 @pytest.mark.slow

@@ -31,9 +31,9 @@ def module_name(module: ModuleType) -> str:
     return module.__name__.rpartition(".")[2]
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize("rule_hashes", [True, False])
 @pytest.mark.parametrize("module", ALL_ARGUMENTS, ids=module_name)
-@pytest.mark.sampled(every=8)
 def test_gathered_equals_rendered(kube_node: Node, module: ModuleType, rule_hashes: bool) -> None:
     arguments = {**ALL_ARGUMENTS[module], "rule_hashes": rule_hashes}
     before = everything(kube_node)
@@ -91,6 +91,7 @@ def test_rendered_text_can_be_loaded(kube_node: Node, module: ModuleType) -> Non
     assert (result["changed"], result["diff"]) == (False, [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("module", ALL_ARGUMENTS, ids=module_name)
 def test_rendered_needs_neither_root_nor_tools(nft_node: Node, module: ModuleType) -> None:
     result = nft_node.module(module=module, state="rendered", **ALL_ARGUMENTS[module], user=65534,
@@ -113,6 +114,7 @@ def test_empty_node_has_nothing_to_gather_or_remove(kube_node: Node) -> None:
         assert (result["changed"], result["diff"]) == (False, [])
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("module", ALL_ARGUMENTS, ids=module_name)
 @pytest.mark.slow
 def test_run_for_one_family_keeps_the_other(kube_node: Node, module: ModuleType) -> None:

@@ -44,6 +44,7 @@ def module_names(modules: Sequence[ModuleType]) -> str:
     return " ".join(module.__name__.rpartition(".")[2] for module in modules)
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 @pytest.mark.parametrize("modules", SUBSETS, ids=module_names)
 @pytest.mark.slow
@@ -65,6 +66,7 @@ def test_modules_in_any_order_give_the_same_state(backend: str, modules: Sequenc
     assert "cali-" in states[0]["ipv4"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.both_backends
 @pytest.mark.parametrize("removed", MODULES, ids=lambda module: module_names([module]))
@@ -81,9 +83,9 @@ def test_removal_of_one_module_keeps_the_others(kube_node: Node, removed: Module
         assert not changed(kube_node, module=module, **MODULES[module])
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("order", list(itertools.permutations(SHARING)), ids=module_names)
-@pytest.mark.sampled(every=8)
 def test_shared_chain_and_its_jump_exist_while_a_module_has_rules_in_it(kube_node: Node,
                                                                         order: Sequence[ModuleType]) -> None:
     before = foreign.load_foreign(kube_node)
@@ -101,6 +103,7 @@ def test_shared_chain_and_its_jump_exist_while_a_module_has_rules_in_it(kube_nod
     assert kube_node.exec("ipset", "list", "-name") == ""
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
 @pytest.mark.slow
 def test_f020_f029_f041_foreign_rules_survive_apply_change_and_removal(kube_node: Node, insert_mode: str) -> None:
@@ -139,12 +142,12 @@ def test_upgrade_of_calico_renames_the_set_of_all_pools(kube_node: Node) -> None
     assert "all-ipam-pools" not in kube_node.save("ipv4")
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("order", [(kube_nat_chains, *SHARING), (*SHARING, kube_nat_chains),
                                    (floating_ip, kube_nat_chains, calico_masq, service_loop_block)],
                          ids=["services first", "services last", "services between"])
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
-@pytest.mark.sampled(every=8)
 def test_services_and_calico_converge_in_any_order(kube_node: Node, order: Sequence[ModuleType],
                                                    insert_mode: str) -> None:
     calico = {"insert_mode": insert_mode, "backend": kube_node.backend}

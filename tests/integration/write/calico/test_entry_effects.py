@@ -68,8 +68,9 @@ def targets(site, table, chain):
     return [line.split(" -j ")[1].split()[0] for line in site.node.iptables("-t", table, "-S", chain).splitlines()[1:]]
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("backend", BACKENDS)
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("cni", ["flannel", "bridge", "kube-router"])
 def test_the_server_sees_the_nat_address_beside_a_cni_that_masquerades(site_with, cni, backend):
     site = site_with(cni, backend=backend)
@@ -93,7 +94,7 @@ def test_the_jump_has_the_place_of_felix_if_it_has_its_effect_there(site_with):
     assert not run(site, calico_masq, pools=POOLS)["changed"]
 
 
-@pytest.mark.sampled(every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize(("cni", "arguments", "words"), [
     ("kindnet", {}, ["kindnet-ipmasq", "(kindnet)", "--masquerading=false", f"instead of {V4.nat}"]),
     ("cilium", {}, ["CILIUM_POST_nat", "enable-ipv4-masquerade"]),
@@ -108,7 +109,7 @@ def test_a_pool_without_effect_names_the_rule_that_wins(site_with, cni, argument
     assert all(word in warning_in(result) for word in [f"pool {V4.pool}", *words]), warning_in(result)
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("is_newer", [True, False])
 def test_a_nat_chain_with_the_same_priority_is_a_warning_in_each_order(site_with, is_newer):
     site = site_with("flannel-nft")
@@ -147,7 +148,8 @@ def test_the_advice_names_no_option_that_stops_the_agent(site_with, chain, advic
     assert advice in warning and harmful not in warning, warning
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("rule", "seen"), [
     (f"-d {V4.outside} -j ACCEPT", POD), (f"-d {V4.outside} -j MASQUERADE", V4.node),
     (f"-s {POD} -j SNAT --to-source {V4.ranges.gateway}", V4.ranges.gateway),
@@ -169,6 +171,7 @@ def test_an_exception_of_the_administrator_keeps_its_effect(site_with, rule, see
     assert not masquerade(site)["changed"]
 
 
+@pytest.mark.slow
 def test_exceptions_for_single_ports_leave_the_pool_in_effect(site_with):
     site = site_with("flannel", is_started=False)
     site.node.iptables("-t", "raw", "-A", "PREROUTING", "-p", "udp", "--dport", "4789", "-j", "NOTRACK")
@@ -187,7 +190,8 @@ def site_chain(site, *exceptions, general="-j MASQUERADE"):
         f"-A SITE-NAT -s {V4.pool} ! -d {V4.pool} {general}", "COMMIT", ""]))
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("rule", "seen"), [
     (f"-s {POD} -j SNAT --to-source {OWN}", OWN), (f"-m mark --mark 0x2/0xff -j SNAT --to-source {OWN}", OWN),
     (f"-s 10.244.1.0/25 -j SNAT --to-source {OWN}", OWN),
@@ -210,7 +214,8 @@ def test_the_jump_moves_above_a_chain_with_an_exception_only_if_that_is_accepted
     assert not kept["changed"] and "is above the rule" in " ".join(kept["warnings"])
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("exceptions", "general"), [
     ([], f"-j SNAT --to-source {OWN}"), ([f"-s 10.244.2.25 -j SNAT --to-source {OWN}"], "-j MASQUERADE"),
     ([f"-s {POD} -j SNAT --to-source {V4.nat}"], "-j MASQUERADE"),
@@ -238,6 +243,7 @@ def test_healing_overrules_an_exception_only_if_the_run_has_accepted_that(site_w
     assert source(site, V4.outside) == seen
 
 
+@pytest.mark.slow
 def test_the_review_traces_the_jump_where_a_later_module_leaves_it(site_with, tmp_path):
     site = site_with("flannel")
     shared = {"backend": "nft", "state_dir": str(tmp_path / "state")}
@@ -248,6 +254,7 @@ def test_the_review_traces_the_jump_where_a_later_module_leaves_it(site_with, tm
     assert (rules_on(site.node), source(site, V4.outside)) == (traced, V4.nat)
 
 
+@pytest.mark.slow
 def test_the_review_plans_a_module_that_differs_only_after_an_earlier_one(site_with, tmp_path):
     site = site_with("flannel")
     shared = {"backend": "nft", "state_dir": str(tmp_path / "state")}
@@ -261,6 +268,7 @@ def test_the_review_plans_a_module_that_differs_only_after_an_earlier_one(site_w
     assert (rules_on(site.node), source(site, V4.outside)) == (traced, V4.nat)
 
 
+@pytest.mark.slow
 def test_the_server_sees_the_nat_address_behind_a_firewall_that_admits_only_this_server(site_with):
     site = site_with("bridge")
     site.node.iptables("-P", "FORWARD", "DROP")
@@ -269,6 +277,7 @@ def test_the_server_sees_the_nat_address_behind_a_firewall_that_admits_only_this
     assert source(site, V4.outside) == V4.nat
 
 
+@pytest.mark.slow
 def test_a_pod_reaches_its_own_floating_ip_beside_the_plugin_bridge(site_with):
     site = site_with("bridge")
     run(site, calico_masq, pools=POOLS)
@@ -279,7 +288,7 @@ def test_a_pod_reaches_its_own_floating_ip_beside_the_plugin_bridge(site_with):
     assert not run(site, floating_ip, mappings=MAPPINGS)["changed"]
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("has_pools", [True, False])
 def test_a_floating_ip_needs_one_port_that_the_firewall_admits(site_with, has_pools):
     site = site_with("bridge")
@@ -296,6 +305,7 @@ def test_a_floating_ip_needs_one_port_that_the_firewall_admits(site_with, has_po
     assert states(run(site, floating_ip, mappings=MAPPINGS)) == ["in_effect", "in_effect"]
 
 
+@pytest.mark.slow
 def test_floating_ips_share_a_trace_only_if_no_rule_tells_them_apart(site_with):
     site = site_with("flannel")
     numbers = range(1, 41)
@@ -311,6 +321,7 @@ def test_floating_ips_share_a_trace_only_if_no_rule_tells_them_apart(site_with):
         "203.0.113.117", "203.0.113.123", "203.0.113.131", "203.0.113.199"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", BACKENDS)
 def test_the_jump_of_a_blocked_range_moves_only_if_packets_pass(site_with, backend):
     site = site_with("kube-router", is_started=False, backend=backend)

@@ -137,11 +137,11 @@ def test_a_short_sequence(nft_agent, module, dataplane, remember):
     Scenario(nft_agent, module, dataplane, remember, seed=0).run(steps=6)
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1, 1 + sample_size(1, 2)))
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize("module", OPTION, ids=OPTION.values())
-@pytest.mark.seeded
 def test_a_long_sequence(nft_agent, module, dataplane, remember, seed):
     Scenario(nft_agent, module, dataplane, remember, seed).run(steps=sample_size(8, 16))

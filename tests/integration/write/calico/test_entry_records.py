@@ -37,10 +37,10 @@ def block(agent, cidr, **arguments):
     return single(agent.node, service_loop_block, [cidr], state_dir=str(agent.folder), **arguments)
 
 
+@pytest.mark.seeded(cases=4)
 @DATAPLANES
 @MODULES
 @pytest.mark.parametrize("kept", [slice(0), slice(1), slice(2, 3)], ids=["none", "ipv4", "ipv6"])
-@pytest.mark.sampled(every=20)
 def test_an_emptied_chain_is_no_flush(nft_node, module, dataplane, kept):
     first, unknown, ipv6 = ENTRIES[module]
     task(nft_node, module, [first, ipv6], dataplane=dataplane)
@@ -53,6 +53,7 @@ def test_an_emptied_chain_is_no_flush(nft_node, module, dataplane, kept):
     assert_has(nft_node, module, [*ENTRIES[module][kept], unknown], dataplane=dataplane)
 
 
+@pytest.mark.seeded(cases=3)
 @DATAPLANES
 @MODULES
 @pytest.mark.slow
@@ -130,10 +131,11 @@ def test_sets_that_outlast_a_flush_decide(nft_node, dataplane, command):
     assert_has(nft_node, calico_masq, [kept, added], **settings)
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize("action", ["drop", "disabled"])
 @pytest.mark.parametrize("ending", ["rolled_back", "confirmed", "confirmed rolled_back", "reboot"])
-@pytest.mark.sampled(every=20)
 def test_the_record_follows_the_guard(nft_agent, ending, action, remember):
     block(nft_agent, A, action=action, remember=remember)
     nft_agent.armed()

@@ -23,6 +23,7 @@ CASES = {"ranges": (service_loop_block, "cidrs", blocked_ranges),
          "floating IPs": (floating_ip, "mappings", floating_ips), "pools": (calico_masq, "pools", pools)}
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("case", CASES)
 def test_three_times_the_entries_need_about_three_times_the_comparisons(monkeypatch, tmp_path, case, dataplane):
@@ -42,6 +43,7 @@ def test_three_times_the_entries_need_about_three_times_the_comparisons(monkeypa
     assert 0 < counts[1] <= 3.6 * counts[0]
 
 
+@pytest.mark.slow
 def test_ports_that_no_rule_tells_apart_share_their_traces(monkeypatch, tmp_path):
     mappings = [{**mapping, "announce": False} for mapping in floating_ips_with_own_ports(40)]
     mappings[20]["ports"], mappings[21]["ports"] = ["5000-5009"], ["5010-5019"]
@@ -60,6 +62,7 @@ def test_ports_that_no_rule_tells_apart_share_their_traces(monkeypatch, tmp_path
     assert first.startswith("at port 1010/tcp") and second == first.replace("1010", "1020")
 
 
+@pytest.mark.slow
 def test_each_floating_ip_names_its_own_ports_that_another_rule_opens():
     mappings = [{**mapping, "announce": False, "internal": "10.244.0.2"} for mapping in floating_ips_with_own_ports(3)]
     with node() as host:

@@ -10,8 +10,8 @@ import socket
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
+from support.drivers.own_tasks import drive_plays
 from support.harness.node import node
-from support.harness.playbooks import run_plays
 from support.samples.builders import endpoint_slice, service
 
 DATAPLANES = pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
@@ -56,8 +56,8 @@ def assert_refused(host, reason, **options):
     assert not host.module(**OWN_TASK, **options).get("failed")
 
 
+@pytest.mark.seeded(cases=6)
 @DATAPLANES
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("cidr", "reason"), [
     ("10.0.0.0/8", "the pod 10.244.1.10"), ("fd00::/16", "the pod fd00:244::10"),
     ("10.245.2.0/24", "the endpoint 10.245.2.5"), ("10.246.7.0/24", "the pool 10.246.0.0/16"),
@@ -81,6 +81,7 @@ def test_ranges_of_services_and_the_replacement_of_a_list_are_written(host, data
         assert result["changed"], result["msg"]
 
 
+@pytest.mark.slow
 def test_a_service_cidr_over_the_pods_is_refused_in_nftables_mode(host, tmp_path):
     service_cidr = {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "kubernetes"},
                     "spec": {"cidrs": ["10.0.0.0/8"]}}
@@ -91,8 +92,9 @@ def test_a_service_cidr_over_the_pods_is_refused_in_nftables_mode(host, tmp_path
     assert_refused(host, "the range 10.0.0.0/8 would block the pods", mode="nftables", **options)
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=2)
 @DATAPLANES
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("entry", "reason"), [(mapping("192.0.2.11"), "192.0.2.11 takes over port 22"),
                                                (mapping("10.244.1.10", "203.0.113.1"), "would block the pod")])
 def test_a_floating_ip_takes_neither_ansible_nor_a_pod(host, dataplane, entry, reason):
@@ -110,14 +112,13 @@ def task(module, must_fail="", keywords=None, **options):
     return {**result, "failed_when": f"'{must_fail}' not in result.msg | default('')"} if must_fail else result
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_task_refuses_by_default_and_an_explicit_list_replaces_that(host, tmp_path):
     tasks = [task("floating_ip", "takes over port 22", mappings=[mapping("192.0.2.11")]),
              task("kube_nat_chains", "takes over port 22", {"delegate_to": "node1", "check_mode": True}, **SSH),
              task("service_loop_block", "would block the pods", cidrs=["10.0.0.0/8"]),
              task("service_loop_block", cidrs=["10.0.0.0/8"], refuse=[])]
-    run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": host}).ok()
+    drive_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": host}).ok()
     assert "10.0.0.0/8" in ruleset(host)
     assert "192.0.2.11" not in ruleset(host)
 
@@ -126,8 +127,7 @@ def blocked(host):
     return [rule.split()[3] for rule in host.exec("iptables", "-S", "cali-cidr-block").splitlines()[1:]]
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_items_of_a_loop_keep_each_other(host, tmp_path):
     ranges = [f"10.{number}.0.0/16" for number in range(1, 7)]
     (tmp_path / "included.json").write_text(json.dumps([
@@ -138,23 +138,23 @@ def test_the_items_of_a_loop_keep_each_other(host, tmp_path):
              task("service_loop_block", keywords={"loop": ranges[5:]}, cidrs=["{{ item }}"], state="absent")]
     host.module(module=service_loop_block, cidrs=ranges[5:])
     plays = [{"hosts": "all", "tasks": tasks}]
-    assert run_plays(tmp_path, plays, {"node1": host}).ok().changed()
+    assert drive_plays(tmp_path, plays, {"node1": host}).ok().changed()
     assert blocked(host) == ranges[:5]
-    assert not run_plays(tmp_path, plays, {"node1": host}).ok().changed()
+    assert not drive_plays(tmp_path, plays, {"node1": host}).ok().changed()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [
     {"keywords": {"loop": ["10.2.0.0/16", "10.1.0.0/16"]}, "cidrs": ["{{ item }}"], "exclusive": True},
     {"keywords": {"loop": ["node1"], "delegate_to": "{{ item }}"}, "cidrs": ["10.{{ item[-1] }}.0.0/16"]},
     {"keywords": {"loop": ["ipv4", "ipv6"]}, "cidrs": ["10.1.0.0/16"], "families": ["{{ item }}"]}])
 def test_a_loop_that_adds_no_entries_replaces_the_list(host, tmp_path, options):
     host.module(module=service_loop_block, cidrs=["10.3.0.0/16"])
-    run_plays(tmp_path, [{"hosts": "all", "tasks": [task("service_loop_block", **options)]}], {"node1": host}).ok()
+    drive_plays(tmp_path, [{"hosts": "all", "tasks": [task("service_loop_block", **options)]}], {"node1": host}).ok()
     assert blocked(host) == ["10.1.0.0/16"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--check"]])
 def test_a_task_does_not_silently_replace_all_entries_of_an_earlier_one(host, tmp_path, options):
     def ranges(*numbers, keywords=None, **more):
@@ -165,13 +165,13 @@ def test_a_task_does_not_silently_replace_all_entries_of_an_earlier_one(host, tm
              ranges(4, exclusive=False, state="absent"), ranges(5)]
     if not options:
         tasks.append(ranges(6, keywords={"check_mode": True}))
-    run = run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": host}, *options).ok()
+    run = drive_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": host}, *options).ok()
     assert run.count("ignored") == {"node1": 2} and "has written: 10.1.0.0/16, 10.2.0.0/16." in run.flat
     assert "Set exclusive: false to keep them, or exclusive: true to replace them" in run.flat
     assert options or blocked(host) == ["10.5.0.0/16"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_loop_over_services_fails_before_it_removes_any(host, tmp_path):
     services = [service("one", clusterIP="10.96.0.1"), service("two", clusterIP="10.96.0.2")]
     host.module(services=services, endpoint_slices=[])
@@ -180,5 +180,6 @@ def test_a_loop_over_services_fails_before_it_removes_any(host, tmp_path):
         task("kube_nat_chains", keywords={"loop": [1]}, services=["{{ entry }}"], endpoint_slices=[])]))
     include = {"ansible.builtin.include_tasks": str(tmp_path / "included.json"), "loop": services,
                "loop_control": {"loop_var": "entry"}}
-    run_plays(tmp_path, [{"hosts": "all", "tasks": [include]}], {"node1": host}).failed("Put all entries into one task")
+    run = drive_plays(tmp_path, [{"hosts": "all", "tasks": [include]}], {"node1": host})
+    run.failed("Put all entries into one task")
     assert ruleset(host) == before

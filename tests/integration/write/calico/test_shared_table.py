@@ -111,6 +111,7 @@ DAMAGES = {
 }
 
 
+@pytest.mark.seeded(cases=6)
 @pytest.mark.parametrize("damage", DAMAGES)
 @pytest.mark.slow
 def test_damage_is_found_and_repaired_and_a_failed_repair_is_undone(nft_node, shims, damage):
@@ -204,6 +205,7 @@ def _write_after_read(shims, *scripts):
                      "exit $code")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("earlier", [[], ["add table ip other"]], ids=["first read", "second read"])
 def test_a_new_table_with_the_same_handles_loses_no_rule(nft_node, shims, earlier):
     nft(nft_node, FOREIGN)

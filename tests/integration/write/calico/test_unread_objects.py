@@ -43,6 +43,7 @@ def test_other_endpoints_services_and_nodes_change_no_module(nft_agent: Agent, t
     assert everything(nft_agent.node) == rules
 
 
+@pytest.mark.slow
 def test_an_export_with_other_rules_is_stored_even_if_the_node_has_them(nft_agent: Agent, tmp_path: Path) -> None:
     run(nft_agent, calico_masq, **export(tmp_path))
     assert not run(nft_agent, calico_masq, **export(tmp_path, "10.244.2.9"))["changed"]
@@ -55,6 +56,7 @@ def test_an_export_with_other_rules_is_stored_even_if_the_node_has_them(nft_agen
     assert "10.245.0.0/16" in nft_agent.node.exec("ipset", "save")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("node", "is_change"), [("node2", False), ("node3", False), ("node1", True)])
 def test_a_named_pod_changes_only_the_node_that_has_it(nft_agent: Agent, tmp_path: Path, node: str,
                                                        is_change: bool) -> None:

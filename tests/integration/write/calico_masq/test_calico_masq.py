@@ -35,7 +35,6 @@ SIX = pool("six", "2001:db8:1::/64", False)
 
 
 @pytest.mark.slow
-@pytest.mark.both_backends
 def test_f076_marks_have_masks_without_kube_proxys_bit(kube_node: Node) -> None:
     remove_link_local_addresses(kube_node)
     kube_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5")], backend=kube_node.backend)
@@ -69,7 +68,6 @@ def test_f092_disabled_pool_with_nat_is_masqueraded(kube_node: Node) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.both_backends
 def test_f093_each_family_has_one_rule_for_all_its_pools(kube_node: Node) -> None:
     run(kube_node, FOUR, SIX)
     one_pool = outgoing(kube_node)
@@ -121,7 +119,8 @@ def test_f096_excluded_hosts_are_in_a_set(kube_node: Node) -> None:
     assert sets(kube_node) == []
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("exclusive", [True, False])
 @pytest.mark.parametrize(("version", "from_status"), [("3.31", []), ("3.32.1", []), ("3.33", ["192.0.2.12"])])
 def test_the_version_decides_about_a_node_without_annotation(kube_node: Node, version, from_status, exclusive) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, calico_masq, service_loop_block
+from fuzz.budget import sample_size
 from support.drivers.calico import (
     MASQ,
     changed,
@@ -23,8 +24,6 @@ from support.drivers.calico import (
 from support.fakes.shims import Shims
 from support.harness.agent import Agent
 from support.harness.node import LOCK, Node, Result
-
-pytestmark = pytest.mark.sampled(every=4)
 
 MASQ_SET = "cali40masq-ipam-pools"
 POOLS_SET = "cali40network-ip-pools"
@@ -88,6 +87,7 @@ def test_f084_set_of_another_type_is_refused_while_a_rule_uses_it(kube_node: Nod
         assert everything(kube_node) == before
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("kind", "family"), [("hash:ip", "inet"), ("hash:net", "inet6"), ("list:set", "")])
 def test_f084_unused_set_of_another_type_is_replaced(kube_node: Node, kind: str, family: str) -> None:
@@ -190,8 +190,9 @@ def test_f088_set_that_a_foreign_rule_uses_is_kept(kube_node: Node) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.seeded
 def test_f088_sets_are_removed_although_the_kernel_releases_them_late(kube_node: Node) -> None:
-    for _time in range(10):
+    for _time in range(sample_size(4, 10)):
         prepare(kube_node, calico_masq, **MASQ, verify=False)
         result = kube_node.module(module=calico_masq, state="absent", verify=False)
         assert not result.get("failed"), result["msg"]
@@ -339,13 +340,14 @@ def test_host_ips_are_the_nodes_addresses_without_pods_and_services(nft_node: No
     assert shown(result, "ipv4 sets") == ["+add cali40this-host 192.0.2.21"]
 
 
-MANY = [f"10.{number >> 16}.{number >> 8 & 255}.{number & 255}" for number in range(100_000)]
+MANY = [f"10.{number >> 16}.{number >> 8 & 255}.{number & 255}" for number in range(sample_size(2_000, 100_000))]
 
 
 @pytest.mark.slow
+@pytest.mark.seeded
 def test_one_change_in_a_large_set_writes_one_member(nft_node: Node, shims: Shims) -> None:
     result = nft_node.module(module=calico_masq, **hosts(*MANY), backend=nft_node.backend)
-    assert result["plan"]["set_members"]["added"] > 100_000
+    assert result["plan"]["set_members"]["added"] > len(MANY)
     changed = recorded(nft_node, shims, **hosts(*MANY[:-1], "192.0.2.10"))
     assert changed["changed"]
     assert shims.log("input") == [f"add {HOSTS_SET} 192.0.2.10", f"del {HOSTS_SET} {MANY[-1]}"]
@@ -358,6 +360,7 @@ def test_one_change_in_a_large_set_writes_one_member(nft_node: Node, shims: Shim
     assert "restore" not in shims.log("calls")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("member", ["10.244.7.0/24", "10.244.0.0/16"], ids=["added", "desired"])
 def test_a_member_with_nomatch_is_drift(nft_agent: Agent, shims: Shims, member: str) -> None:
     host, options = nft_agent.node, pools("10.244.0.0/16", **nft_agent.options)
@@ -379,6 +382,7 @@ def test_a_member_with_nomatch_is_drift(nft_agent: Agent, shims: Shims, member: 
     assert host.status("ipset", "test", MASQ_SET, "10.244.7.1") == 0
 
 
+@pytest.mark.slow
 def test_neither_a_member_with_nomatch_is_an_entry_nor_a_comment_a_flag(nft_node: Node) -> None:
     nft_node.exec("ipset", "restore", text=f"create {MASQ_SET} hash:net maxelem 1048576 comment counters\n"
                                            f'add {MASQ_SET} 10.244.0.0/16 comment "no nomatch here"\n')
@@ -389,6 +393,7 @@ def test_neither_a_member_with_nomatch_is_an_entry_nor_a_comment_a_flag(nft_node
     assert members(nft_node, MASQ_SET) == members(nft_node, POOLS_SET) == ["10.244.0.0/16", "10.245.0.0/16"]
 
 
+@pytest.mark.slow
 def test_a_rollback_restores_nomatch_and_healing_removes_it(nft_agent: Agent) -> None:
     host, options = nft_agent.node, pools("10.244.0.0/16", **nft_agent.options)
     host.module(module=calico_masq, **options)

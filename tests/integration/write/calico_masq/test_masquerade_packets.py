@@ -14,8 +14,6 @@ from support.networks.calico_pods import CLIENT, INSIDE, NODE, OTHER_POOL, PORT,
 from support.networks.pod_network import PodNetwork
 from support.packets.traffic import Reply, request
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 
 @pytest.fixture
 def network(kube_node: Node) -> Iterator[PodNetwork]:
@@ -23,6 +21,7 @@ def network(kube_node: Node) -> Iterator[PodNetwork]:
         yield pods
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_traffic_is_masqueraded_to_addresses_outside_of_the_pools_only(network: PodNetwork) -> None:
     pod, other = network.pod_nodes[0], network.pods[1]

@@ -22,7 +22,6 @@ def site(tmp_path):
         yield created
 
 
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("cni", "backend"), [("bridge", "legacy"), ("flannel", "nft"), ("kindnet", "nft")])
 def test_the_first_entry_decides_and_the_cluster_stays_as_it_is(tmp_path, cni, backend):
     with own_addresses(tmp_path, cni, backend) as site:

@@ -15,9 +15,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.o
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, node_audit
 from support.drivers.audits import alarms
 from support.drivers.calico_audits import findings_in, request_for
+from support.drivers.role import DrivenFleet
 from support.fakes.programs import running
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.networks.cni_node import ADDRESSES
 from support.networks.own_addresses import SOURCES, address_of, own_addresses
@@ -74,7 +74,7 @@ class Runs:
     """The runs of one module on one node."""
 
     def __init__(self, host, folder, name="egress_nat"):
-        self.host, self.fleet, self.name = host, Fleet(folder, {}), name
+        self.host, self.fleet, self.name = host, DrivenFleet(folder, {}), name
         self.module, entries = MODULES[name]
         self.options = {"node_name": "node1", "families": ["ipv4"], "state_dir": str(folder / "state"), **entries}
 
@@ -101,6 +101,7 @@ def test_what_the_node_has_shown_outlasts_a_flush(host, tmp_path, name):
     assert not runs.write()["changed"] and not runs.alarms([node_object(1)])
 
 
+@pytest.mark.slow
 def test_the_pools_of_felix_count_and_the_audit_may_have_more_objects_than_the_write(host, tmp_path):
     for name, networks in (("masq-ipam-pools", [ALL]), ("all-ipam-pools", [ALL, PARTNER])):
         host.exec("ipset", "restore", text="".join(
@@ -120,6 +121,7 @@ def test_the_pools_of_felix_count_and_the_audit_may_have_more_objects_than_the_w
         assert runs.alarms([*nodes, *pools])
 
 
+@pytest.mark.slow
 def test_a_run_warns_if_it_knows_only_the_networks_of_the_present_nodes(host, tmp_path):
     runs = Runs(host, tmp_path)
     assert "Set pod_networks" in str(runs.write([node_object(1)])["warnings"])
@@ -127,6 +129,7 @@ def test_a_run_warns_if_it_knows_only_the_networks_of_the_present_nodes(host, tm
     assert not runs.write([node_object(1)], entries=[{**ENTRIES[0], "to": [PARTNER]}]).get("warnings")
 
 
+@pytest.mark.slow
 def test_a_named_pod_outside_all_networks_stops_a_run_whatever_its_entries_select(tmp_path):
     with own_pods() as site:
         runs = Runs(site.nodes[1], tmp_path)
@@ -139,6 +142,7 @@ def test_a_named_pod_outside_all_networks_stops_a_run_whatever_its_entries_selec
         assert "no ipv4 network of pods is known" in runs.write()["msg"]
 
 
+@pytest.mark.slow
 def test_multicast_and_broadcast_keep_their_source(tmp_path):
     own = ADDRESSES["ipv4"]
     with own_addresses(tmp_path) as site:
@@ -161,12 +165,11 @@ def test_multicast_and_broadcast_keep_their_source(tmp_path):
 
 def fleet_of(stack, folder, **variables):
     hosts = {f"node{number}": new_host(stack, number) for number in (1, 2, 3)}
-    return Fleet(folder, hosts, persistence_units="never", node_prerequisites=False, node_kube_nat=False,
-                 node_families=["ipv4"], node_name="{{ inventory_hostname }}", **variables)
+    return DrivenFleet(folder, hosts, persistence_units="never", node_prerequisites=False, node_kube_nat=False,
+                       node_families=["ipv4"], node_name="{{ inventory_hostname }}", **variables)
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_without_nodes_the_hosts_of_the_play_are_the_nodes_whatever_the_limit_is(tmp_path):
     with ExitStack() as stack:
         fleet = fleet_of(stack, tmp_path)
@@ -187,7 +190,7 @@ def test_without_nodes_the_hosts_of_the_play_are_the_nodes_whatever_the_limit_is
         assert inside_of(fleet.nodes["node1"]) == expected
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_exported_pod_of_another_node_outside_all_networks_stops_the_run(tmp_path):
     with ExitStack() as stack:
         fleet = fleet_of(stack, tmp_path, node_cluster="cluster.json", node_egress=[{**ENTRIES[0], "to": [PARTNER]}])

@@ -55,6 +55,7 @@ def test_pods_that_gain_an_address_keep_only_the_flows_that_have_it_or_stay_insi
     assert flows.left() == kept
 
 
+@pytest.mark.slow
 def test_only_the_rule_that_comes_first_counts(site):
     site.write_all()
     flows = Flows(site.node)
@@ -79,6 +80,7 @@ def test_ipv6_flows_follow_their_entry_and_its_destinations(site):
     assert flows.left() == {"elsewhere"}
 
 
+@pytest.mark.slow
 def test_healing_deletes_the_flows_that_began_after_a_flush(site):
     site.write_all()
     site.node.exec("nft", "flush ruleset")
@@ -90,6 +92,7 @@ def test_healing_deletes_the_flows_that_began_after_a_flush(site):
     assert flows.left() == {FLOATING, PARTNER}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
 def test_a_rollback_deletes_the_flows_with_the_addresses_of_its_run(site, dataplane):
     site.run(calico_masq, pools=POOLS, dataplane=dataplane, nat_outgoing_address=OWN)
@@ -119,6 +122,7 @@ def test_flows_stay_if_their_pool_changes_its_dataplane_or_only_loses_its_masque
     assert flows.left() == {"masqueraded"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_replaced", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_a_run_after_a_flush_deletes_the_flows_of_the_entries_that_it_lacks(site, is_replaced):
     site.write_all()
@@ -149,6 +153,7 @@ def test_flows_get_the_nat_address_when_the_jump_moves_above_the_cni(site):
     assert site.seen_as("billing/api") == PARTNER and flows.left() == {"right"}
 
 
+@pytest.mark.slow
 def test_with_a_filter_only_the_flows_on_its_link_get_the_nat_address(site):
     site.node.add_interface("eth1", ["203.0.113.11/24"])
     site.node.ip("route", "replace", "default", "via", "203.0.113.1")

@@ -23,19 +23,22 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     service_loop_block,
 )
 from support.drivers.calico import remove_link_local_addresses
+from support.drivers.own_tasks import drive_plays
 from support.fakes.kubelet import Kubelet
 from support.harness import playbooks
 from support.harness.node import Node
-from support.harness.playbooks import PlaybookRun, failure, run_plays
+from support.harness.playbooks import PlaybookRun, failure
 from support.samples.builders import endpoint_slice, running_pod, service
 from support.samples.exports import CLUSTER, OBJECTS
 
 MODULE = "metal.nodenet.kube_nat_chains"
+INLINE = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5")],
+          "node_name": "node-1"}
 
 
 def play(one: Node, folder: Path, tasks: list[dict[str, Any]], name: str = "node-1") -> PlaybookRun:
     """Run tasks on the node."""
-    return run_plays(folder, [{"hosts": "all", "tasks": tasks}], {name: one}, "--diff")
+    return drive_plays(folder, [{"hosts": "all", "tasks": tasks}], {name: one}, "--diff")
 
 
 def task(**arguments: Any) -> dict[str, Any]:
@@ -55,24 +58,26 @@ def as_documents(objects: dict[str, Any]) -> bytes:
 
 
 @pytest.mark.play
-def test_a_compressed_yaml_file_has_the_result_of_inline_objects(nft_node: Node, tmp_path: Path) -> None:
-    nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5", "10.244.2.5")],
-                    node_name="node-1")
+def test_a_task_sends_a_compressed_yaml_file_and_leaves_no_temporary_file(nft_node: Node, tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(gzip.compress(as_documents(CLUSTER)))
-    done = play(nft_node, tmp_path, [task(cluster="cluster")])
-    assert changed(done) == 0, done.stdout
+    remote = tmp_path / "remote"
+    remote.mkdir()
+    tasks = [{**task(cluster="cluster"), "vars": {"ansible_remote_tmp": str(remote)}}]
+    assert changed(playbooks.run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node-1": nft_node})) == 1
+    assert list(remote.iterdir()) == []
+    assert nft_node.module(check=True, **INLINE)["changed"] is False
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("paths", [["files/0.json", "files/1.json"], "files/0.json,files/1.json", "files"])
-@pytest.mark.sampled(every=3)
-def test_several_files_have_the_same_result(nft_node: Node, tmp_path: Path, paths: object) -> None:
-    nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5", "10.244.2.5")],
-                    node_name="node-1")
+@pytest.mark.slow
+def test_a_file_on_the_node_and_several_files_have_the_result_of_inline_objects(nft_node: Node, tmp_path: Path) -> None:
+    (tmp_path / "remote.json.gz").write_bytes(gzip.compress(as_json(CLUSTER)))
+    assert changed(play(nft_node, tmp_path, [task(cluster=str(tmp_path / "remote.json.gz"), remote_src=True)])) == 1
+    assert nft_node.module(check=True, **INLINE)["changed"] is False
     (tmp_path / "files").mkdir()
     for index, items in enumerate((OBJECTS[:1], OBJECTS[1:])):
         (tmp_path / "files" / f"{index}.json").write_bytes(as_json({"kind": "List", "items": items}))
-    assert changed(play(nft_node, tmp_path, [task(cluster=paths)])) == 0
+    spellings = [["files/0.json", "files/1.json"], "files/0.json,files/1.json", "files"]
+    assert changed(play(nft_node, tmp_path, [task(cluster=paths) for paths in spellings])) == 0
     on_node = task(cluster=[str(tmp_path / "files")], remote_src=True)
     assert "Combine several JSON files with cat" in failure(play(nft_node, tmp_path, [on_node]))
 
@@ -97,7 +102,7 @@ FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.
                                               running_pod("billing/api-0", "node-2", "10.244.2.6")]}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize(("page", "changes", "shown"), [
     pytest.param(kube_nat_chains, 4, "default/web:http (tcp)", id="kube_nat_chains"),
     pytest.param(calico_masq, 5, "add cali40masq-ipam-pools 10.244.0.0/16", id="calico_masq"),
@@ -146,7 +151,7 @@ BROKEN = {
 }
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", BROKEN)
 def test_an_invalid_cluster_file_is_refused_and_changes_nothing(nft_node: Node, tmp_path: Path, kind: str) -> None:
     nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5")])
@@ -158,31 +163,14 @@ def test_an_invalid_cluster_file_is_refused_and_changes_nothing(nft_node: Node, 
     assert nft_node.saves() == before
 
 
-@pytest.mark.play
-def test_temporary_files_are_removed_from_the_node(nft_node: Node, tmp_path: Path) -> None:
-    (tmp_path / "cluster").write_bytes(as_json(CLUSTER))
-    remote = tmp_path / "remote"
-    remote.mkdir()
-    tasks = [{**task(cluster="cluster"), "vars": {"ansible_remote_tmp": str(remote)}}]
-    assert changed(play(nft_node, tmp_path, tasks)) == 1
-    assert list(remote.iterdir()) == []
-
-
-@pytest.mark.play
-def test_remote_src_reads_a_file_on_the_node(nft_node: Node, tmp_path: Path) -> None:
-    (tmp_path / "remote.json.gz").write_bytes(gzip.compress(as_json(CLUSTER)))
-    assert changed(play(nft_node, tmp_path, [task(cluster=str(tmp_path / "remote.json.gz"), remote_src=True)])) == 1
-
-
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_diff_of_check_mode_starts_with_the_effects_on_connections(nft_node: Node, tmp_path: Path) -> None:
     def tasks(*pods: str) -> list[dict[str, Any]]:
         return [task(services=[service()], endpoint_slices=[endpoint_slice(*pods)], layout="1.36")]
 
     play(nft_node, tmp_path, tasks("10.244.1.5")).ok()
     plays = [{"hosts": "all", "tasks": tasks("10.244.2.7")}]
-    done = run_plays(tmp_path, plays, {"node-1": nft_node}, "--diff", "--check")
+    done = drive_plays(tmp_path, plays, {"node-1": nft_node}, "--diff", "--check")
     effect = "# default/web:http 10.96.0.10:80 from anywhere: 10.244.1.5:8080 100 % → 10.244.2.7:8080 100 %"
     assert effect in done.ok().stdout
     assert done.stdout.index(effect) < done.stdout.index("--- before: ipv4 nat")

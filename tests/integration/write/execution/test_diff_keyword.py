@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 import pytest
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 
 RULE = "203.0.113.0/24"
 BLOCK = {"metal.nodenet.service_loop_block": {"cidrs": [RULE], "families": ["ipv4"],
@@ -15,8 +16,8 @@ BLOCK = {"metal.nodenet.service_loop_block": {"cidrs": [RULE], "families": ["ipv
 
 @pytest.fixture
 def fleet(nft_node, tmp_path):
-    created = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json",
-                    persistence_units="never")
+    created = DrivenFleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json",
+                          persistence_units="never")
     created.write("cluster.json", cluster(["10.244.1.5"]))
     return created
 
@@ -30,7 +31,7 @@ def check(*conditions):
     return {"ansible.builtin.assert": {"that": list(conditions)}}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_diff_false_hides_the_diff_of_a_task_a_loop_and_a_block(fleet):
     run = play(fleet, "--check", "--diff", tasks=[
         {**BLOCK, "diff": False, "register": "hidden"}, {**BLOCK, "diff": "{{ false }}", "loop": [1]},
@@ -41,14 +42,13 @@ def test_diff_false_hides_the_diff_of_a_task_a_loop_and_a_block(fleet):
     assert RULE in shown
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_registered_result_has_its_diff_in_a_run_without_the_option(fleet):
     play(fleet, "--check", tasks=[{**BLOCK, "register": "plain"}, {**BLOCK, "diff": False, "register": "off"},
                                   check("plain.diff | length > 0", "off.diff == plain.diff")])
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_diff_false_hides_the_diffs_of_a_role_but_not_those_of_its_report(fleet):
     roles = [{"role": "metal.nodenet.node", "diff": False}]
     variables = {"node_calico_nat": True, "nodenet_dir": str(fleet.folder / "report"),
@@ -63,7 +63,7 @@ def test_diff_false_hides_the_diffs_of_a_role_but_not_those_of_its_report(fleet)
         assert "KUBE-SVC" in (fleet.folder / "report/review.md").read_text()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_diff_false_hides_the_diff_of_a_rollback_and_of_the_cleanup_of_ipvs(fleet):
     fleet.role("kube_nat", kube_nat_cluster="cluster.json", kube_nat_node_name="node1").ok()
     fleet.nodes["node1"].exec("ipset", "create", "KUBE-CLUSTER-IP", "hash:ip,port")

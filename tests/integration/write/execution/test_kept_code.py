@@ -22,8 +22,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.agent_ar
     archive_sha256,
 )
 from live.binaries import binary
+from support.drivers.role import DrivenFleet
 from support.harness.agent import read_only
-from support.harness.fleet import TOP, Fleet, cluster
+from support.harness.fleet import TOP, cluster
 from support.harness.node import node
 
 pytestmark = pytest.mark.new_processes
@@ -72,6 +73,7 @@ FAULTS = {"one bit": flip_a_byte, "empty": lambda path: path.write_bytes(b""),
           "writable": lambda path: path.chmod(0o666), "other owner": lambda path: os.chown(path, 65534, 65534)}
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_file_that_cannot_be_trusted_is_replaced(host, folder, fault):
@@ -84,8 +86,8 @@ def test_a_file_that_cannot_be_trusted_is_replaced(host, folder, fault):
     assert [run(host), run(host, sends=True), run(host)] == [False, True, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["writable", "other owner"])
-@pytest.mark.sampled(every=2)
 def test_a_folder_that_others_can_write_is_not_used(host, folder, fault):
     run(host, sends=True)
     FAULTS[fault](folder)
@@ -97,6 +99,7 @@ def test_a_read_only_disk_only_costs_time(host, folder):
         assert [run(host, sends=True), run(host)] == [True, False]
 
 
+@pytest.mark.slow
 def test_a_full_disk_only_costs_time(host, folder):
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", folder.parent], check=True)
     try:
@@ -144,8 +147,8 @@ class Site:
 
     def __init__(self, folder, host):
         self.folder, self.kept = folder, folder / "run/nodenet-code"
-        self.fleet = Fleet(folder, {"node1": host}, node_name="node1", node_cluster=str(folder / "cluster.json"),
-                           ansible_python_interpreter=str(folder / "python"), persistence_units="never")
+        self.fleet = DrivenFleet(folder, {"node1": host}, node_name="node1", node_cluster=str(folder / "cluster.json"),
+                                 ansible_python_interpreter=str(folder / "python"), persistence_units="never")
         self.fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=["node1"]))
         (folder / "run").mkdir()
         self.use(sys.executable)
@@ -167,8 +170,7 @@ class Site:
 BLOCK = {"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/12"], "state_dir": "{{ node_state_dir }}"}}
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_an_audit_leaves_no_code_and_a_removal_deletes_it(tmp_path, host):
     site = Site(tmp_path, host)
     site.fleet.playbook("verify", ansible_become=False).failed("Drift on: node1")
@@ -179,7 +181,7 @@ def test_an_audit_leaves_no_code_and_a_removal_deletes_it(tmp_path, host):
     assert not site.kept.exists()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba")
 def test_another_python_compiles_the_kept_archive_again(tmp_path, host):
     site = Site(tmp_path, host)
@@ -189,8 +191,7 @@ def test_another_python_compiles_the_kept_archive_again(tmp_path, host):
     assert len(list(site.kept.glob("*.bytecode"))) == 2
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_async_become_delegation_and_no_log_work(tmp_path, host):
     site = Site(tmp_path, host)
     trace = {"metal.nodenet.packet_trace": {"destination": "127.0.0.1", "destination_port": 80}}
@@ -201,7 +202,7 @@ def test_async_become_delegation_and_no_log_work(tmp_path, host):
     assert "10.96.0.0/12" in host.save("ipv4")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_edited_checkout_never_runs_old_code(tmp_path, host):
     site = Site(tmp_path, host)
     copy = tmp_path / "collections/ansible_collections/metal/nodenet"

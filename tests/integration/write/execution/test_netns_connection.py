@@ -11,9 +11,10 @@ import pathlib
 import subprocess
 import sys
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
-from support.harness.ansible_cli import run_ansible
+from support.harness.playbooks import PlaybookRun, run_playbook
 
 pytestmark = pytest.mark.play
 
@@ -44,117 +45,50 @@ def remove() -> None:
             run("ip", "netns", "del", name)
 
 
-def ansible(host: str, *arguments: str, **variables: str) -> subprocess.CompletedProcess[str]:
-    """Run one ad-hoc task on a host."""
-    extra = {"ansible_python_interpreter": sys.executable, **variables}
-    return run_ansible("ansible", host, "-i", f"{host},", "-c", "metal.nodenet.netns", "-e", json.dumps(extra),
-                       *arguments)
+def run_tasks(folder: pathlib.Path, hosts: dict[str, Any], tasks: list[dict[str, Any]]) -> PlaybookRun:
+    connection = {"ansible_connection": "metal.nodenet.netns", "ansible_python_interpreter": sys.executable}
+    (folder / "inventory.yml").write_text(json.dumps({"all": {"hosts": hosts, "vars": connection}}))
+    (folder / "play.yml").write_text(json.dumps([{"hosts": "all", "gather_facts": False, "tasks": tasks}]))
+    return run_playbook(folder, "play.yml", environment={"PYTHONUNBUFFERED": "1"})
 
 
-def command(host: str, line: str, *arguments: str, **variables: str) -> str:
-    done = ansible(host, "-m", "ansible.builtin.command", "-a", line, *arguments, **variables)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+def check(task: dict[str, Any], *conditions: str) -> dict[str, Any]:
+    """Return a task that fails unless its result, ``done``, meets the conditions."""
+    return {**task, "register": "done", "failed_when": f"not ({' and '.join(conditions)})"}
 
 
-@pytest.mark.usefixtures("namespaces")
-@pytest.mark.parametrize("pipelining", ["true", "false"])
-def test_ping(pipelining: str) -> None:
-    done = ansible(BLUE, "-m", "ansible.builtin.ping", ansible_pipelining=pipelining)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert '"ping": "pong"' in done.stdout
-
-
-@pytest.mark.usefixtures("namespaces")
-@pytest.mark.parametrize(("host", "own"), [(BLUE, "to-green"), (GREEN, "to-blue")], ids=["blue", "green"])
-def test_a_host_has_only_the_interfaces_of_its_namespace(host: str, own: str) -> None:
-    shown = command(host, "ip -json link").split(">>\n", 1)[1]
-    assert sorted(link["ifname"] for link in json.loads(shown)) == ["lo", own]
-
-
-@pytest.mark.usefixtures("namespaces")
-def test_modules_read_their_input_with_a_buffer() -> None:
-    done = run_ansible("ansible", "-i", f"{BLUE},", "all", "-c", "metal.nodenet.netns", "-m", "ansible.builtin.raw",
-                       "-a", "env", environment={"PYTHONUNBUFFERED": "1"})
-    assert "PATH=" in done.stdout
-    assert "PYTHONUNBUFFERED" not in done.stdout
-
-
-@pytest.mark.usefixtures("namespaces")
-def test_variables_set_the_name_of_the_namespace() -> None:
-    assert "to-blue" in command("some-host", "ip link", ansible_netns_name=GREEN)
-    assert "to-blue" in command("some-host", "ip link", ansible_host=GREEN)
-
-
-@pytest.mark.usefixtures("namespaces")
-def test_a_delegated_task_runs_in_the_namespace_of_its_target(tmp_path: pathlib.Path) -> None:
-    playbook = tmp_path / "play.yml"
-    playbook.write_text(
-        f"""
-- hosts: {BLUE}
-  gather_facts: false
-  tasks:
-    - ansible.builtin.command: ip link
-      delegate_to: {GREEN}
-      register: links
-    - ansible.builtin.assert:
-        that: "'to-blue' in links.stdout"
-"""
-    )
-    extra = json.dumps({"ansible_python_interpreter": sys.executable})
-    done = run_ansible("ansible-playbook", "-i", f"{BLUE},{GREEN}", "-c", "metal.nodenet.netns", "-e", extra,
-                       str(playbook))
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
-@pytest.mark.usefixtures("namespaces")
-def test_a_file_is_copied_on_the_controller(tmp_path: pathlib.Path) -> None:
-    target = tmp_path / "copied"
-    done = ansible(BLUE, "-m", "ansible.builtin.copy", "-a", f"content=hello dest={target} mode=0600")
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert target.read_text() == "hello"
-
-
-@pytest.mark.usefixtures("namespaces")
-@pytest.mark.ci
-def test_become_stays_in_the_namespace() -> None:
-    become = ("--become", "--become-method", "su", "--become-user", "nobody")
-    flags = {"ansible_become_flags": "-s /bin/sh", "ansible_remote_tmp": "/tmp", "ansible_pipelining": "true"}
-    interpreter = {"ansible_python_interpreter": "/usr/bin/python3"}  # One that the user nobody can execute.
-    shown = command(BLUE, "sh -c 'id -un; ip -o link'", *become, **flags, **interpreter)
-    assert "nobody" in shown
-    assert "to-green" in shown
-
-
-@pytest.mark.usefixtures("namespaces")
-def test_the_exit_code_of_a_command_is_returned() -> None:
-    done = ansible(BLUE, "-m", "ansible.builtin.command", "-a", "sh -c 'exit 255'")
-    assert "FAILED" in done.stdout
-    assert "rc=255" in done.stdout
-    assert "UNREACHABLE" not in done.stdout
-
-
-def test_a_namespace_that_does_not_exist_is_unreachable() -> None:
-    done = ansible("nodenet-test-none", "-m", "ansible.builtin.ping")
-    assert "UNREACHABLE" in done.stdout
-    assert "There is no network namespace 'nodenet-test-none'" in done.stdout
-
-
-def test_a_file_that_is_no_namespace_is_unreachable() -> None:
+@pytest.fixture
+def leftover() -> Iterator[str]:
     """A restart of a container can leave an ordinary file in /run/netns."""
-    left = pathlib.Path("/run/netns", LEFT)
-    left.parent.mkdir(exist_ok=True)
-    left.touch()
-    try:
-        done = ansible(left.name, "-m", "ansible.builtin.ping")
-    finally:
-        left.unlink()
-    assert "UNREACHABLE" in done.stdout
-    assert f"Cannot enter the network namespace '{LEFT}'" in done.stdout
+    path = pathlib.Path("/run/netns", LEFT)
+    path.touch()
+    yield LEFT
+    path.unlink()
 
 
-@pytest.mark.parametrize("name", ["../net", "-all", "a b", "a;id"])
-def test_an_invalid_name_is_refused(name: str) -> None:
-    done = ansible("some-host", "-m", "ansible.builtin.ping", ansible_netns_name=name)
-    assert "UNREACHABLE" in done.stdout
-    assert "is not a valid name of a network namespace" in done.stdout
+@pytest.mark.usefixtures("namespaces")
+def test_tasks_run_in_the_namespace_of_their_host_or_it_is_unreachable(tmp_path: pathlib.Path, leftover: str) -> None:
+    hosts = {BLUE: {"link": "to-green"}, GREEN: {"link": "to-blue"},
+             "by-name": {"ansible_netns_name": GREEN, "link": "to-blue"},
+             "by-host": {"ansible_host": GREEN, "link": "to-blue"},
+             "nodenet-test-none": {}, leftover: {}, "invalid": {"ansible_netns_name": "a;id"}}
+    # The Python of the tests may be in a folder that the user nobody cannot read.
+    as_nobody = {"ansible_become": True, "ansible_become_method": "su", "ansible_become_user": "nobody",
+                 "ansible_become_flags": "-s /bin/sh", "ansible_remote_tmp": "/tmp", "ansible_pipelining": True,
+                 "ansible_python_interpreter": "/usr/bin/python3"}
+    of_blue = [
+        *(check({"ping": {}, "vars": {"ansible_pipelining": is_on}}, "done.ping == 'pong'") for is_on in (True, False)),
+        check({"raw": "env"}, "'PATH=' in done.stdout", "'PYTHONUNBUFFERED' not in done.stdout"),
+        check({"raw": "ip link", "delegate_to": GREEN}, "'to-blue' in done.stdout"),
+        check({"command": "sh -c 'id -un; ip -o link'", "vars": as_nobody}, "'nobody' in done.stdout",
+              "'to-green' in done.stdout"),
+        check({"raw": "sh -c 'exit 255'"}, "done.rc == 255"),
+        {"copy": {"content": "hello", "dest": str(tmp_path / "copied"), "mode": "0600"}}]
+    done = run_tasks(tmp_path, hosts, [
+        check({"raw": "ip -json link"}, "done.stdout | from_json | map(attribute='ifname') | sort == ['lo', link]"),
+        {"block": of_blue, "when": f"inventory_hostname == '{BLUE}'"}])
+    done.failed("There is no network namespace 'nodenet-test-none'", f"Cannot enter the network namespace '{LEFT}'",
+                "is not a valid name of a network namespace")
+    assert not any(done.count("failed").values()), done.text
+    assert done.count("unreachable") == {host: int("link" not in variables) for host, variables in hosts.items()}
+    assert (tmp_path / "copied").read_text() == "hello"

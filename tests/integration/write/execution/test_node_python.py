@@ -22,8 +22,8 @@ def start(node, is_preloaded, *wrapper, **options):
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["", "sys.exit(3)", "sys.exit('text')", "1 / 0", "os.kill(os.getpid(), 9)"])
-@pytest.mark.sampled(every=5)
 def test_surroundings_output_and_exit_code_are_the_same(nft_node, tmp_path, end):
     script = IS_FORK + ("import os; print(os.readlink('/proc/self/ns/net'), sorted(os.listdir('/sys/class/net')), "
                         f"os.getcwd(), os.environ['GIVEN'], flush=True)\n{end}")
@@ -43,6 +43,7 @@ def test_the_fork_sees_the_processes_of_its_client(nft_node):
     assert process.communicate(script, timeout=120)[0] == "True\n2 1 2\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wrapper", ["prlimit --nofile=99", "setpriv --bounding-set=-net_admin", "unshare --uts"])
 def test_a_restricted_python_runs_its_script_itself(nft_node, wrapper):
     assert start(nft_node, True, *wrapper.split()).communicate(IS_FORK, timeout=120)[0] == "False\n"

@@ -15,9 +15,10 @@ from pathlib import Path
 import pytest
 import yaml
 from live.binaries import binary
-from support.harness.fleet import Fleet, cluster, make_nodes
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster, make_nodes
 
-pytestmark = [pytest.mark.play, pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba"),
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba"),
               pytest.mark.new_processes]
 RHEL_8, UBUNTU_20 = "3.6.15", "3.8.20"
 RELEASES = {RHEL_8: 'ID="rocky"\nID_LIKE="rhel centos fedora"\nVERSION_ID="8.10"\n',
@@ -26,13 +27,13 @@ NEWER = f"python3.{sys.version_info.minor}"
 
 
 @pytest.fixture
-def fleet(tmp_path: Path) -> Iterator[Fleet]:
+def fleet(tmp_path: Path) -> Iterator[DrivenFleet]:
     nodes = make_nodes([f"node{number}" for number in range(1, 7)])
     try:
-        fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
-                      node_calico_nat=False, persistence_units="never", prerequisites_br_netfilter=False,
-                      prerequisites_sysctl_file=f"{tmp_path}/sysctl.conf", persistence_unit_dir=str(tmp_path),
-                      prerequisites_modules_file=f"{tmp_path}/modules.conf", follow_unit_dir=str(tmp_path))
+        fleet = DrivenFleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
+                            node_calico_nat=False, persistence_units="never", prerequisites_br_netfilter=False,
+                            prerequisites_sysctl_file=f"{tmp_path}/sysctl.conf", persistence_unit_dir=str(tmp_path),
+                            prerequisites_modules_file=f"{tmp_path}/modules.conf", follow_unit_dir=str(tmp_path))
         fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=list(nodes)))
         yield fleet
     finally:
@@ -40,7 +41,7 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
             node.close()
 
 
-def install(fleet: Fleet, host: str, version: str | None, has_newer: bool = False, interpreter: str = "") -> Path:
+def install(fleet: DrivenFleet, host: str, version: str | None, has_newer: bool = False, interpreter: str = "") -> Path:
     """Give a host a shell that sees only these Pythons, and that logs its commands. Return the host's directory."""
     folder = fleet.folder / host
     folder.mkdir()
@@ -71,7 +72,7 @@ def install(fleet: Fleet, host: str, version: str | None, has_newer: bool = Fals
     return folder
 
 
-def test_verify_uses_a_newer_python_or_names_what_to_install(fleet: Fleet) -> None:
+def test_verify_uses_a_newer_python_or_names_what_to_install(fleet: DrivenFleet) -> None:
     install(fleet, "node1", UBUNTU_20, has_newer=True)
     install(fleet, "node2", UBUNTU_20)
     install(fleet, "node3", UBUNTU_20, interpreter="auto_silent")
@@ -86,9 +87,9 @@ def test_verify_uses_a_newer_python_or_names_what_to_install(fleet: Fleet) -> No
     assert len((healthy / "commands").read_text().splitlines()) == 1
 
 
-@pytest.mark.parametrize("version", [pytest.param(version, marks=pytest.mark.ci if version == RHEL_8 else ())
-                                     for version in RELEASES])
-def test_a_change_window_uses_the_newer_python_also_for_guard_and_agent(fleet: Fleet, version: str) -> None:
+@pytest.mark.seeded(cases=1)
+@pytest.mark.parametrize("version", RELEASES)
+def test_a_change_window_uses_the_newer_python_also_for_guard_and_agent(fleet: DrivenFleet, version: str) -> None:
     folder, state = install(fleet, "node1", version, has_newer=True), fleet.state_dir("node1")
     # Each case lets another task be the first that needs Python for a module of Ansible itself.
     applied = fleet.playbook("apply", "--limit=node1", node_prerequisites=version == UBUNTU_20, nodenet_probes=[
@@ -104,7 +105,7 @@ def test_a_change_window_uses_the_newer_python_also_for_guard_and_agent(fleet: F
     assert not state.exists()
 
 
-def test_prepare_goes_on_with_the_nodes_that_have_a_newer_python(fleet: Fleet) -> None:
+def test_prepare_goes_on_with_the_nodes_that_have_a_newer_python(fleet: DrivenFleet) -> None:
     install(fleet, "node1", RHEL_8, has_newer=True)
     install(fleet, "node2", RHEL_8)
     run = fleet.playbook("prepare", "--limit=node1,node2").failed("the node has Python 3.6, but 3.9 or newer")
@@ -112,7 +113,7 @@ def test_prepare_goes_on_with_the_nodes_that_have_a_newer_python(fleet: Fleet) -
     assert "net.ipv4.ip_forward" in (fleet.folder / "sysctl.conf").read_text()
 
 
-def test_packages_are_installed_with_the_newer_python(fleet: Fleet) -> None:
+def test_packages_are_installed_with_the_newer_python(fleet: DrivenFleet) -> None:
     folder = install(fleet, "node1", RHEL_8, has_newer=True)
     (fleet.folder / "library").mkdir()
     (fleet.folder / "library/packages.py").write_text(
@@ -122,7 +123,7 @@ def test_packages_are_installed_with_the_newer_python(fleet: Fleet) -> None:
                ansible_package_use="ansible.legacy.packages").failed(f"runs with {folder / NEWER}")
 
 
-def test_a_delegated_task_uses_the_newer_python_of_its_node(fleet: Fleet) -> None:
+def test_a_delegated_task_uses_the_newer_python_of_its_node(fleet: DrivenFleet) -> None:
     install(fleet, "node1", RHEL_8, has_newer=True)
     fleet.write("play.json", [{"hosts": "node2", "gather_facts": False, "tasks": [
         {"metal.nodenet.packet_trace": {"source": "10.244.1.9", "destination": "10.96.0.1", "destination_port": 80},
@@ -130,7 +131,7 @@ def test_a_delegated_task_uses_the_newer_python_of_its_node(fleet: Fleet) -> Non
     fleet.run("play.json").ok()
 
 
-def test_follow_is_removed_from_a_node_with_an_old_python(fleet: Fleet) -> None:
+def test_follow_is_removed_from_a_node_with_an_old_python(fleet: DrivenFleet) -> None:
     install(fleet, "node1", RHEL_8, has_newer=True)
     credentials = fleet.folder / "old-state/follow"
     credentials.mkdir(parents=True)

@@ -14,7 +14,8 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import packet_trace
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 
 NOBODY = 65534
 NEEDS_ROOT = f"this task needs root, but runs as user {NOBODY}. Set become: true"
@@ -35,7 +36,8 @@ def folder(monkeypatch):
         yield path
 
 
-@pytest.mark.sampled(every=8)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=12)
 @pytest.mark.parametrize(("name", "arguments"), [
     ("kube_nat_chains", {"cluster": EXPORT, "node_name": "node1"}), ("kube_nat_chains", {"state": "gathered"}),
     ("calico_masq", {"cluster": EXPORT}), ("calico_host_ips", {"state": "absent"}),
@@ -67,30 +69,30 @@ def fleet_with(privileges, node, folder):
     python = folder / "python"
     python.write_text(f'#!/bin/sh\nexec setpriv {privileges} /usr/bin/python3 "$@"\n')
     python.chmod(0o755)
-    return Fleet(folder, {"node1": node}, ansible_python_interpreter=str(python), ansible_become=False,
-                 nodenet_cluster_file=EXPORT, node_name="node1", node_calico_nat=False,
-                 prerequisites_install=False, prerequisites_br_netfilter=False, persistence_units="never",
-                 prerequisites_sysctl_file=str(folder / "sysctl.conf"),
-                 prerequisites_modules_file=str(folder / "modules.conf"))
+    return DrivenFleet(folder, {"node1": node}, ansible_python_interpreter=str(python), ansible_become=False,
+                       nodenet_cluster_file=EXPORT, node_name="node1", node_calico_nat=False,
+                       prerequisites_install=False, prerequisites_br_netfilter=False, persistence_units="never",
+                       prerequisites_sysctl_file=str(folder / "sysctl.conf"),
+                       prerequisites_modules_file=str(folder / "modules.conf"))
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("playbook", "variables"), [
-    ("verify", {}), ("collect", {}), ("explain", {"source": "node1", "destination": "default/web0"}), ("plan", {}),
-    pytest.param("apply", {}, marks=pytest.mark.ci), ("prepare", {}), ("nftables_readiness", {}), ("rollback", {}),
-    ("remove", {}), ("ipvs_cleanup", {})])
+    ("apply", {}), ("verify", {}), ("collect", {}), ("explain", {"source": "node1", "destination": "default/web0"}),
+    ("plan", {}), ("prepare", {}), ("nftables_readiness", {}), ("rollback", {}), ("remove", {}), ("ipvs_cleanup", {})])
 def test_each_playbook_names_become(nft_node, folder, playbook, variables):
     run = fleet_with(AS_NOBODY, nft_node, folder).playbook(playbook, **variables)
     assert re.search(rf"this task needs .*? user {NOBODY}( has)?\. Set become: true", run.flat), run.text
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_root_without_the_capability_is_not_told_to_become_root(nft_node, folder):
     run = fleet_with("--bounding-set=-net_admin", nft_node, folder).playbook("verify")
     assert "become" not in run.failed("runs as root, but without the capability NET_ADMIN").flat
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_user_with_the_capability_needs_only_a_state_directory(nft_node, folder):
     fleet = fleet_with(WITH_NET_ADMIN, nft_node, folder)
     task = {"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/12"], "state_dir": "{{ node_state_dir }}"}}

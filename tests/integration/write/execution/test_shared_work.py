@@ -36,6 +36,7 @@ def test_a_look_lists_the_rules_once(nft_agent, shims):
     assert Counter(shims.log("calls")) == {"save --version": 1, "save ": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 def test_a_change_by_another_program_is_seen(backend):
     def read_around_a_change():
@@ -61,6 +62,7 @@ def test_a_replaced_command_is_asked_again_for_its_version(tmp_path):
     assert versions == ["legacy", "nft"]
 
 
+@pytest.mark.slow
 def test_the_review_of_one_module_compares_its_traffic_once(nft_agent, monkeypatch, tmp_path):
     compare_traffic = rows.compare_traffic
 
@@ -76,6 +78,7 @@ def test_the_review_of_one_module_compares_its_traffic_once(nft_agent, monkeypat
     assert (tmp_path / "comparisons").read_text() == "x"
 
 
+@pytest.mark.slow
 def test_a_look_parses_the_cluster_file_once(nft_agent, monkeypatch, tmp_path):
     parse_json = file.parse_json
 

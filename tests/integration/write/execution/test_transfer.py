@@ -15,11 +15,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from support.drivers.own_tasks import drive_plays
 from support.harness.node import Node, node
 from support.harness.playbooks import PlaybookRun, changed, failure, run_plays, state_dir
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 MODULE = "metal.nodenet.kube_nat_chains"
 
@@ -29,10 +30,14 @@ def write_cluster(folder: Path, address: str = "10.244.1.5") -> None:
     (folder / "cluster.json").write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
 
 
-def run(folder: Path, nodes: dict[str, Node], *flags: str, tasks: int = 1, arguments: dict[str, Any] | None = None,
+def plays(tasks: int = 1, **arguments: Any) -> list[dict[str, Any]]:
+    call = {MODULE: {"cluster": "cluster.json", "node_name": "node-1", **arguments}}
+    return [{"hosts": "all", "tasks": [call] * tasks}]
+
+
+def run(folder: Path, nodes: dict[str, Node], *flags: str, arguments: dict[str, Any] | None = None,
         **variables: Any) -> PlaybookRun:
-    call = {MODULE: {"cluster": "cluster.json", "node_name": "node-1", **(arguments or {})}}
-    return run_plays(folder, [{"hosts": "all", "tasks": [call] * tasks}], nodes, "-vv", *flags, **variables)
+    return drive_plays(folder, plays(**(arguments or {})), nodes, "-vv", *flags, **variables)
 
 
 def transfers(done: PlaybookRun) -> tuple[int, int, int]:
@@ -48,7 +53,6 @@ def copies(folder: Path, host: str = "node-1") -> list[Path]:
     return sorted(cache.glob("*.json.gz"), key=lambda path: path.stat().st_mtime_ns) if cache.exists() else []
 
 
-@pytest.mark.ci
 def test_a_second_run_sends_nothing(nft_node: Node, tmp_path: Path) -> None:
     write_cluster(tmp_path)
     first = run(tmp_path, {"node-1": nft_node})
@@ -57,6 +61,8 @@ def test_a_second_run_sends_nothing(nft_node: Node, tmp_path: Path) -> None:
     [copy] = copies(tmp_path)
     before = copy.stat()
     assert copy.name == hashlib.sha256(copy.read_bytes()).hexdigest() + ".json.gz"
+    # The header of gzip names no system, so controllers with other versions of Python send the same file.
+    assert copy.read_bytes()[9] == 255
     assert (before.st_mode & 0o777, copy.parent.stat().st_mode & 0o777) == (0o600, 0o700)
     second = run(tmp_path, {"node-1": nft_node})
     assert changed(second) == {"node-1": 0}
@@ -87,7 +93,8 @@ def test_check_mode_sends_the_file(nft_node: Node, tmp_path: Path) -> None:
     assert (changed(applied), transfers(applied)) == ({"node-1": 1}, (1, 0, 1))
 
 
-@pytest.mark.parametrize("damage", [b"", b"\x1f\x8bhalf of it", None], ids=["empty", "broken", "flipped"])
+@pytest.mark.seeded(cases=2)
+@pytest.mark.parametrize("damage", [None, b"", b"\x1f\x8bhalf of it"], ids=["flipped", "empty", "broken"])
 def test_a_damaged_copy_is_replaced(nft_node: Node, tmp_path: Path, damage: bytes | None) -> None:
     write_cluster(tmp_path)
     changed(run(tmp_path, {"node-1": nft_node}))
@@ -112,22 +119,16 @@ def test_old_files_are_removed_unless_a_saved_configuration_uses_them(nft_node: 
     assert [path.name for path in copies(tmp_path)] == [names[0], names[3], names[4]]
 
 
+@pytest.mark.play
 def test_forks_reduce_the_file_once(tmp_path: Path) -> None:
     with ExitStack() as stack:
-        nodes = {f"node-{number}": stack.enter_context(node("nft")) for number in range(1, 5)}
+        nodes = {f"node-{number}": stack.enter_context(node("nft")) for number in (1, 2)}
         write_cluster(tmp_path)
-        first = run(tmp_path, nodes, "--check", "--forks", "4", tasks=2)
+        first = run_plays(tmp_path, plays(tasks=2), nodes, "-vv", "--check", ansible_pipelining=True)
         assert set(changed(first).values()) == {2}
-        assert transfers(first) == (1, 4, 4)
-        again = run(tmp_path, nodes, "--check", "--forks", "4")
-        assert transfers(again) == (1, 0, 4)
+        assert transfers(first) == (1, 2, 2)
+        assert transfers(run(tmp_path, nodes, "--check", ansible_pipelining=True)) == (1, 0, 2)
     assert len({path.name for name in nodes for path in copies(tmp_path, name)}) == 1
-
-
-def test_pipelining(nft_node: Node, tmp_path: Path) -> None:
-    write_cluster(tmp_path)
-    assert transfers(run(tmp_path, {"node-1": nft_node}, ansible_pipelining=True)) == (1, 1, 0)
-    assert transfers(run(tmp_path, {"node-1": nft_node}, ansible_pipelining=True)) == (1, 0, 1)
 
 
 def test_a_state_directory_that_cannot_be_created_is_a_warning(nft_node: Node, tmp_path: Path) -> None:

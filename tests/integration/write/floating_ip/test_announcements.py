@@ -67,6 +67,7 @@ def test_the_node_answers_also_with_strict_arp_and_leaves_nothing_behind(link):
     assert state(node) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ADDRESSES)
 def test_the_router_learns_of_a_move_without_asking(link, address):
     old, new = link.machines
@@ -77,6 +78,7 @@ def test_the_router_learns_of_a_move_without_asking(link, address):
     wait_until(lambda: link.known_mac(address) == link.mac(new), "the router has the new MAC", 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("address", "pod", "family"), [(ADDRESSES[0], "192.0.2.12", "ip"),
                                                         (ADDRESSES[1], "2001:db8::12", "ip6")])
 def test_the_connections_of_the_node_itself_are_translated_and_have_its_own_source(link, address, pod, family):
@@ -147,6 +149,7 @@ def test_healing_gives_way_to_a_machine_that_answers(link):
     node.run_inside(heal)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("address", "reason"), [("192.0.2.11", "the node has this address on eth0"),
                                                  ("203.0.113.10", "no Ethernet link of the node has a route")])
 def test_a_run_refuses_what_the_node_cannot_announce(link, address, reason):

@@ -13,9 +13,9 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.own_table.link_answers import ask_links
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from support.drivers.role import DrivenFleet
 from support.fakes.kubelet import Kubelet
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet
 from support.packets.segment import segment
 
 ADDRESSES = ["192.0.2.25", "2001:db8::25"]
@@ -83,6 +83,7 @@ def test_a_task_waits_for_the_old_node_and_warns_if_that_is_left_out(link, tmp_p
     assert answering(link) == [2]
 
 
+@pytest.mark.slow
 def test_an_announced_address_is_no_loss_and_needs_no_answer_outside_the_subnet(link, tmp_path):
     place_pod(link, tmp_path, pod_on=1)
     node = link.machines[0]
@@ -119,18 +120,17 @@ def fleet_on(link, folder):
     for machine in link.machines[:2]:
         machine.ip("route", "add", "default", "via", "192.0.2.1")
         machine.ip("route", "add", "default", "via", "2001:db8::1")
-    fleet = Fleet(folder, {"node1": link.machines[0], "node2": link.machines[1]}, node_cluster="cluster.json",
-                  node_name="{{ inventory_hostname }}", node_kube_nat=False, node_calico_nat=True,
-                  node_prerequisites=False, persistence_units="never", nodenet_dir="reports", ansible_become=False,
-                  calico_nat_masq=False, calico_nat_service_loop_block=False, calico_nat_floating_ip_mappings=NAMED)
+    fleet = DrivenFleet(folder, {"node1": link.machines[0], "node2": link.machines[1]}, node_cluster="cluster.json",
+                        node_name="{{ inventory_hostname }}", node_kube_nat=False, node_calico_nat=True,
+                        node_prerequisites=False, persistence_units="never", nodenet_dir="reports",
+                        ansible_become=False, calico_nat_masq=False, calico_nat_service_loop_block=False,
+                        calico_nat_floating_ip_mappings=NAMED)
     for name, keywords in (("site.yml", {}), ("serial.yml", {"serial": 1})):
         fleet.write(name, [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"], **keywords}])
     return fleet
 
 
 @pytest.mark.slow
-@pytest.mark.play
-@pytest.mark.ci
 def test_a_role_refuses_the_address_of_another_machine(link, tmp_path):
     place_pod(link, tmp_path, pod_on=1)
     hold(link.machines[2], ADDRESSES[1])
@@ -139,7 +139,6 @@ def test_a_role_refuses_the_address_of_another_machine(link, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.play
 def test_a_role_moves_an_address_only_if_it_also_writes_the_old_node(link, tmp_path):
     place_pod(link, tmp_path, pod_on=2)
     assert task(link, 2, tmp_path)["changed"]

@@ -93,6 +93,7 @@ def test_other_nodes_notice_that_an_announced_address_gets_no_answer(link, tmp_p
     assert across() == {"a": [("announcement-not-heard", (ADDRESSES[0],))]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("other_damage", ["true", "iptables -t nat -A cali-fip-dnat -d 198.18.0.1"])
 def test_a_lost_announcement_is_named_and_is_never_harmless(link, other_damage):
     node, mappings = link.machines[0], [{**MAPPINGS[0], "announce": True}]

@@ -12,8 +12,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.entry_records 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_audit as command
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, node_audit, service_loop_block
 from support.drivers.calico_audits import findings_in, request_for
+from support.drivers.role import DrivenFleet
 from support.fakes.programs import running
-from support.harness.fleet import Fleet
 from support.networks.addressed_node import BILLING, FLOATING, MAIL, MAPPING, OWN, addressed_node
 from support.samples.builders import running_pod
 
@@ -81,7 +81,6 @@ def site(nft_agent, tmp_path):
         yield Site(addressed, tmp_path, stack)
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_a_mapping_works_and_leaves_the_rules_of_felix(site, dataplane):
     site.start_felix(dataplane)
@@ -98,6 +97,7 @@ def test_a_mapping_works_and_leaves_the_rules_of_felix(site, dataplane):
     assert site.of_felix() == before
 
 
+@pytest.mark.slow
 def test_healing_and_the_restore_write_no_chain_before_felix_has_started(site):
     site.start_felix()
     site.run(OPEN)
@@ -145,7 +145,7 @@ def test_single_entries_keep_each_other_and_adopt_none_of_felix(site):
     assert site.of_felix() == before
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("old", [OPEN, FIXED, None], ids=["named", "fixed", "none"])
 def test_a_rollback_restores_the_mappings_completely(site, old):
     site.start_felix()
@@ -176,6 +176,7 @@ def test_the_rollback_of_a_takeover_leaves_no_rule_in_the_chains(site):
     assert site.works() and site.of_felix() == before
 
 
+@pytest.mark.slow
 def test_the_audit_tells_our_floating_ips_from_those_of_felix(site):
     site.start_felix()
     site.run(FIXED)
@@ -203,10 +204,9 @@ def test_a_refusal_names_the_setting_of_calico(nft_node, tmp_path, module, optio
 
 
 @pytest.mark.slow
-@pytest.mark.play
-@pytest.mark.ci
 def test_a_review_fails_if_felix_makes_the_write_refuse(nft_node, tmp_path):
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_kube_nat=False, node_prerequisites=False,
-                  persistence_units="never", calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}])
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_kube_nat=False, node_prerequisites=False,
+                        persistence_units="never",
+                        calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}])
     with running("calico-node", nft_node, tmp_path):
         assert "natOutgoing in an IPPool" in fleet.playbook("plan").failed("node1").flat

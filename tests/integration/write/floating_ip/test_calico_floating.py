@@ -80,8 +80,8 @@ IPV6_ADDRESSES = (("10.65.0.2/32", "2001:db8:2::2/128"), ("198.51.100.0/24", "20
                   ("10.65.0.2", "2001:db8:2::2"), ("198.51.100.10", "2001:db8:3::2"))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("family", ["ipv4", "ipv6"])
-@pytest.mark.sampled(every=2)
 @pytest.mark.slow
 def test_f098_every_fault_is_repaired(kube_node: Node, family: str) -> None:
     arguments = ONE if family == "ipv4" else mapped("2001:db8:3::2 > 2001:db8:2::2")
@@ -199,8 +199,8 @@ CHANGES: dict[str, tuple[dict[str, Any], list[str], list[int]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", CHANGES)
-@pytest.mark.sampled(every=6)
 def test_only_flows_of_changed_floating_ips_are_deleted(kube_node: Node, change: str) -> None:
     prepare(kube_node, floating_ip, **TWO)
     for protocol, destination, answering in FLOWS:

@@ -39,7 +39,6 @@ def test_an_empty_key_is_refused_and_a_missing_one_is_not(host, module, option, 
     assert run(host, module, option, {**entry, key: None}, state="absent")["changed"]
 
 
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("address", "kind"), [
     ("198.18.0.255", "the broadcast address of 198.18.0.0/24 on lan0"), ("198.18.0.0", "the network address of"),
     ("2001:db8:18::", "the network address of"), ("255.255.255.255", "the broadcast address"),

@@ -14,8 +14,6 @@ from support.networks.calico_pods import CLIENT, EXTERNAL, PORT, PROTOCOLS, run,
 from support.networks.pod_network import PodNetwork
 from support.packets.traffic import Reply, replying_server, request
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 
 @pytest.fixture
 def network(kube_node: Node) -> Iterator[PodNetwork]:
@@ -23,6 +21,7 @@ def network(kube_node: Node) -> Iterator[PodNetwork]:
         yield pods
 
 
+@pytest.mark.both_backends
 def test_f098_floating_ip_leads_to_its_pod_from_everywhere(network: PodNetwork) -> None:
     """From outside, from the node, from another pod, and from the pod itself."""
     pod = network.pod_nodes[0]

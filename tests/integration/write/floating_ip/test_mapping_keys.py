@@ -25,6 +25,7 @@ def site(tmp_path):
         yield created
 
 
+@pytest.mark.slow
 def test_the_address_works_in_both_directions_and_no_flush_opens_it(site):
     before = site.rules()
     site.write(egress_nat, entries=[{"from": "billing/*", "address": SOURCES["ipv4"]}])
@@ -99,7 +100,7 @@ def test_a_pod_with_many_addresses_has_one_rule_for_connections_to_itself(nft_no
     assert [line.split()[-1] for line in text.splitlines() if "snat to" in line] == ["203.0.113.2"]
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("numbers", [(25, 27), range(21, 41, 2), range(32, 48)])
 def test_a_pod_with_ports_keeps_its_source_towards_its_own_service(site, numbers):
     addresses = {"ipv4": [f"203.0.113.{number}" for number in numbers],

@@ -13,9 +13,9 @@ from contextlib import ExitStack, contextmanager
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from fuzz.budget import sample_size
+from support.drivers.role import DrivenFleet
 from support.fakes.cluster_api import cluster_api
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet
 from support.harness.follower import write_options
 from support.harness.node import node
 from support.networks.tried_site import routed_pod
@@ -51,8 +51,7 @@ def test_the_rules_are_those_of_the_annotation(run):
     assert result["pods"] == [OLD] and not result["diff"] and not result.get("failed")
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize(("objects", "pods", "warns"), [
     ([MOVED, STRANGER], [NEW], False), ([MOVED, with_endpoint(OLD)], [NEW], False),
     ([with_endpoint(NEW)], [NEW], False), ([running_pod("mail/smtp-0", "node2", NEW), STRANGER], [], False),
@@ -66,6 +65,7 @@ def test_a_pod_that_has_left_the_node_is_no_loss(run, objects, pods, warns):
     assert ("no running pod mail/smtp-0" in str(result.get("warnings"))) == warns
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("objects", [
     [], [STRANGER, service()], [with_endpoint(NEW, nodeName=None)], [with_endpoint("fd00::1")],
     [{"kind": "EmptyKind", "metadata": {"name": "Pod"}}]])
@@ -87,9 +87,8 @@ def bridged_pod(host, address):
         host.ip("link", "del", link)
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=4)
-@pytest.mark.seeded
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize("seed", range(sample_size(8, 60)))
 def test_no_export_takes_the_floating_ip_from_a_running_pod_and_no_complete_one_is_refused(run, nft_node, seed):
     chance = random.Random(seed)
@@ -125,12 +124,14 @@ def test_only_the_addresses_of_the_controller_account_for_a_stranger(run, nft_no
         assert run([], pod_addresses=[OLD], **gone)["pods"] == []
 
 
+@pytest.mark.slow
 def test_another_named_pod_takes_the_floating_ip_from_a_running_one(run, nft_node):
     run([POD])
     with routed_pod(nft_node, OLD), routed_pod(nft_node, NEW):
         assert run([running_pod("mail/smtp-1", "node1", NEW)], [{**NAMED, "endpoint": "mail/smtp-1"}])["pods"] == [NEW]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "text"), [("ReplicaSet", "Deployment"), ("DaemonSet", "DaemonSet"), ("Job", "Job"),
                                             ("StatefulSet", "")])
 def test_a_name_that_the_next_rollout_ends_gets_a_warning(run, kind, text):
@@ -138,6 +139,7 @@ def test_a_name_that_the_next_rollout_ends_gets_a_warning(run, kind, text):
     assert re.findall(r"a pod of a (\w+)\. Its successor", str(result.get("warnings"))) == ([text] if text else [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("earlier", [NAMED, {**NAMED, "internal": OLD, "endpoint": "mail/smpt-0"}])
 def test_a_misspelled_name_is_a_loss(run, earlier):
     run([POD], [earlier])
@@ -145,16 +147,19 @@ def test_a_misspelled_name_is_a_loss(run, earlier):
     assert result["pods"] == [OLD] and "losses 1" in result["msg"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("fields", "error"), [({}, "internal"), ({"endpoint": "smtp-0"}, "NAMESPACE/NAME")])
 def test_a_mapping_needs_an_address_or_a_name(run, fields, error):
     assert error in run([POD], [{"external": EXTERNAL, **fields}])["msg"]
 
 
+@pytest.mark.slow
 def test_a_removal_needs_no_pods(run):
     run([POD])
     assert run([], state="absent")["pods"] == []
 
 
+@pytest.mark.slow
 def test_single_entries_by_name(run):
     other = "10.244.1.99"
     run([POD], [{"external": "198.51.100.99", "internal": other}])
@@ -164,6 +169,7 @@ def test_single_entries_by_name(run):
     assert run([], exclusive=False, state="absent")["pods"] == [other]
 
 
+@pytest.mark.slow
 def test_the_agent_restores_what_the_controller_has_looked_up(run, nft_node, tmp_path):
     run([], named_pods={"mail/smtp-0": ["node1", {"ipv4": OLD}, True]}, remember=True)
     nft_node.exec("nft", "flush", "ruleset")
@@ -171,8 +177,7 @@ def test_the_agent_restores_what_the_controller_has_looked_up(run, nft_node, tmp
     assert f"--to-destination {OLD}" in nft_node.save("ipv4")
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize(("objects", "endpoint", "text"), [
     ([MOVED, STRANGER], "mail/smtp-0", f"has {NEW}, and hr/payroll has {OLD}"), ([MOVED], "our mail", "no pod has"),
     ([with_endpoint(NEW)], "mail/smtp-0", f"has {NEW}"), ([STRANGER], "mail/smtp-0", "hr/payroll has"),
@@ -186,16 +191,15 @@ def test_a_stale_address_is_written_with_a_warning(run, objects, endpoint, text)
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_the_review_of_a_drained_node(nft_node, tmp_path):
     nft_node.ip("route", "replace", "default", "via", "192.0.2.1")
     nft_node.exec("sysctl", "-qw", "net.ipv4.ip_forward=1")
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json", node_kube_nat=False,
-                  node_prerequisites=False, node_persistence=False, node_calico_nat=True, calico_nat_masq=False,
-                  calico_nat_host_ips=False, calico_nat_service_loop_block=False,
-                  node_expect=[{"from": "outside", "to": f"{EXTERNAL}:25"}],
-                  calico_nat_floating_ip_mappings=[{**NAMED, "internal": OLD},
-                                                   {"external": "198.51.100.11", "endpoint": "hr/payroll"}])
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster="cluster.json",
+                        node_kube_nat=False, node_prerequisites=False, node_persistence=False, node_calico_nat=True,
+                        calico_nat_masq=False, calico_nat_host_ips=False, calico_nat_service_loop_block=False,
+                        node_expect=[{"from": "outside", "to": f"{EXTERNAL}:25"}],
+                        calico_nat_floating_ip_mappings=[{**NAMED, "internal": OLD},
+                                                         {"external": "198.51.100.11", "endpoint": "hr/payroll"}])
     nft_node.module(module=floating_ip, mappings=[{**NAMED, "internal": OLD}], state_dir=str(fleet.state_dir("node1")))
     fleet.write("cluster.json", {"kind": "List", "items": [
         kubernetes_node("node1"), running_pod("mail/smtp-0", "node2", "10.244.2.10"),
@@ -205,6 +209,7 @@ def test_the_review_of_a_drained_node(nft_node, tmp_path):
     assert f"floating IP 198.51.100.11: pod hr/payroll ({NEW})" in text
 
 
+@pytest.mark.slow
 def test_a_follower_on_a_node_without_names_gets_a_warning(run, nft_node, tmp_path):
     assert "has no names of pods" not in str(run([POD], remember=True)["warnings"])
     with cluster_api(nft_node, tmp_path / "pki"):

@@ -12,6 +12,7 @@ import pytest
 ALL, NEW_LINKS = "net.ipv4.ip_forward", "net.ipv4.conf.default.forwarding"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("saved", "after_boot", "expected"), [
     (f"{ALL}=1\n", [f"{ALL}=0"], "1"), (f"{ALL}=1\n", [f"{ALL}=1", f"{NEW_LINKS}=0"], "1"),
     ("net.bridge.bridge-nf-call-iptables=1\n", [f"{ALL}=1", f"{ALL}=0"], "0")])

@@ -23,9 +23,10 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     service_loop_block,
 )
 from support.drivers.calico import FLOATING, LOOPS, MASQ, everything
+from support.drivers.role import DrivenFleet
 from support.fakes.shims import Shims
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.node import Node, Result, node
 from support.samples.builders import endpoint_slice, service
 
@@ -52,10 +53,11 @@ def warnings(agent: Agent, module: ModuleType, **options: Any) -> str:
     return " ".join(text for text in run(agent, module, **options).get("warnings", ()) if "without effect" not in text)
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize("state", ["absent", "present"])
 @pytest.mark.parametrize("module", CHANGES, ids=lambda module: module.__name__.rpartition(".")[2])
-@pytest.mark.sampled(every=21)
 def test_a_task_without_remember_updates_what_the_node_has_stored(agent: Agent, module: ModuleType, state: str,
                                                                   dataplane: str) -> None:
     stored, other = CHANGES[module]
@@ -138,6 +140,7 @@ def test_the_other_family_is_still_restored_after_one_is_removed(agent: Agent, d
     assert agent.status()["applied"] == []
 
 
+@pytest.mark.slow
 def test_storing_one_family_warns_that_the_other_is_no_longer_restored(agent: Agent) -> None:
     run(agent, service_loop_block, **LOOPS, remember=True)
     assert "the ipv6 rules" in warnings(agent, service_loop_block, **LOOPS, families=["ipv4"], remember=True)
@@ -239,17 +242,17 @@ esac"""
 
 
 @pytest.fixture
-def fleet(nft_node: Node, tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch) -> Fleet:
+def fleet(nft_node: Node, tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch) -> DrivenFleet:
     """One node after an apply with persistence. Its units are in the folder ``units``."""
     shims.add("systemctl", SYSTEMCTL)
     monkeypatch.setenv("PATH", shims.environment["PATH"])
     (tmp_path / "units").mkdir()
-    fleet = Fleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="cluster.json", node_prerequisites=False,
-                  node_name="node1", node_calico_nat=True, calico_nat_floating_ip=False, calico_nat_host_ips=False,
-                  calico_nat_service_loop_block=False, persistence_units="always",
-                  persistence_unit_dir=str(tmp_path / "units"),
-                  prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
-                  prerequisites_modules_file=str(tmp_path / "modules.conf"))
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="cluster.json", node_prerequisites=False,
+                        node_name="node1", node_calico_nat=True, calico_nat_floating_ip=False,
+                        calico_nat_host_ips=False, calico_nat_service_loop_block=False, persistence_units="always",
+                        persistence_unit_dir=str(tmp_path / "units"),
+                        prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
+                        prerequisites_modules_file=str(tmp_path / "modules.conf"))
     fleet.write("cluster.json", cluster(["10.244.1.5"]))
     fleet.playbook("apply").ok()
     return fleet
@@ -259,9 +262,8 @@ def names_in(folder: Path) -> list[str]:
     return sorted(path.stem for path in folder.iterdir())
 
 
-@pytest.mark.play
-@pytest.mark.ci
-def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: DrivenFleet) -> None:
     applied, units, before = fleet.state_dir("node1") / "applied", fleet.folder / "units", fleet.saves()
     variables = {"node_persistence": "false", "kube_nat_masquerade_all": True}
     first = fleet.playbook("apply", **variables, node_calico_nat=False).ok()
@@ -277,16 +279,16 @@ def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet
     assert fleet.saves() == before
 
 
-@pytest.mark.play
-def test_remove_does_not_warn_about_the_configurations_that_it_deletes(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_remove_does_not_warn_about_the_configurations_that_it_deletes(fleet: DrivenFleet) -> None:
     assert "last-applied configuration of" not in fleet.playbook("remove").ok().flat
     assert not fleet.state_dir("node1").exists()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_plan_without_persistence_reports_an_unreachable_node(tmp_path: Path) -> None:
     with node("nft") as gone:
-        fleet = Fleet(tmp_path, {"node1": gone}, nodenet_cluster_file="cluster.json", node_persistence=False)
+        fleet = DrivenFleet(tmp_path, {"node1": gone}, nodenet_cluster_file="cluster.json", node_persistence=False)
     fleet.write("cluster.json", cluster(["10.244.1.5"]))
     fleet.playbook("plan").failed("node1: no plan")
     assert fleet.read(".nodenet/plan.json")["failed"].keys() == {"node1"}

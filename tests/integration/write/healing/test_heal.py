@@ -76,9 +76,10 @@ DAMAGE: dict[str, Callable[[Node], None]] = {
 }
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=6)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("damage", DAMAGE)
-@pytest.mark.sampled(every=9)
 def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, damage: str) -> None:
     one = agent.node
     one.load("ipv4", FOREIGN)
@@ -140,6 +141,7 @@ def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shim
     assert shims.log("log")
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("how", ["restore", "heal"])
 @pytest.mark.slow
@@ -276,6 +278,7 @@ def test_install_and_remove_the_agent(agent: Agent) -> None:
     assert everything(agent.node) == rules
 
 
+@pytest.mark.slow
 def test_other_files_in_the_state_directory_stay(agent: Agent) -> None:
     agent.install()
     (agent.folder / "notes.txt").write_text("mine")

@@ -20,8 +20,9 @@ def modules_in(log):
     return {module for module in BOTH if f"{module}: restored" in log or f"{module}: nothing was missing" in log}
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=5)
 @pytest.mark.both_backends
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("damage", "modules"), [
     ("nft flush ruleset", BOTH), ("nft delete table ip nodenet", BOTH), ("nft flush table ip nodenet", BOTH),
     ("ip link set up0 down; ip link set up0 up", {"floating_ip"}),
@@ -71,7 +72,8 @@ def test_the_restore_needs_no_network_and_healing_completes_it(nft_agent):
         assert site.works()
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("has_felix", "is_flushed", "options"), [
     (True, False, {"leave_to_owner": True}), (True, True, {"leave_to_owner": True}), (True, False, {}),
     (False, False, {}), (False, True, {})])

@@ -123,6 +123,7 @@ def test_a_stored_takeover_moves_the_jump_beside_felix(start, tmp_path):
     assert not source_of(site, BLOCKED)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("backend", ["legacy", "nft"])
 def test_the_follower_restores_the_place(start, backend):

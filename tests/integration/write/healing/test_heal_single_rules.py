@@ -61,11 +61,12 @@ def edit(node, dataplane, chain, text, new=None):
     node.exec("nft", f"replace {place} {rule.replace(text, new)}" if new else f"delete {place}")
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("damage", [("cali-fip-dnat", "10.244.1.25", "10.244.1.99"), ("cali-fip-snat", "10.244.1.25"),
                                     ("cali-nat-outgoing", "network-ip-pools", "masq-ipam-pools"),
                                     ("cali-POSTROUTING", "cali-fip-snat")], ids=lambda damage: damage[0])
-@pytest.mark.sampled(every=4)
 def test_a_deleted_or_replaced_rule_is_restored(agent, dataplane, damage):
     before = listing(agent.node, dataplane)
     assert agent.ok("heal") == ""

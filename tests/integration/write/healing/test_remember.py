@@ -26,8 +26,6 @@ from support.fakes.shims import Shims
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.sampled(every=4)
-
 CLUSTER: dict[str, Any] = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 LARGER: dict[str, Any] = {"services": [service(), service(name="new", clusterIP="10.96.0.11")],
                           "endpoint_slices": [endpoint_slice("10.244.1.5"),
@@ -160,6 +158,7 @@ def test_plan_sha256_depends_on_current_rules_and_sets(nft_node: Node) -> None:
     assert nft_node.module(check=True, module=calico_masq, **MASQ)["plan_sha256"]
 
 
+@pytest.mark.slow
 def test_expect_plan_refuses_any_other_plan(kube_node: Node) -> None:
     planned = kube_node.module(check=True, **CLUSTER, backend=kube_node.backend)["plan_sha256"]
     before = kube_node.saves()
@@ -218,6 +217,7 @@ def test_a_run_is_refused_without_its_own_guard(nft_node: Node, tmp_path: Path, 
     assert not {"applied", "pending"} & {path.name for path in tmp_path.iterdir()}
 
 
+@pytest.mark.slow
 def test_check_mode_ignores_guard_and_lock(nft_node: Node, tmp_path: Path) -> None:
     arm(tmp_path)
     before = files(tmp_path)
@@ -226,6 +226,7 @@ def test_check_mode_ignores_guard_and_lock(nft_node: Node, tmp_path: Path) -> No
     assert files(tmp_path) == before
 
 
+@pytest.mark.slow
 def test_a_run_waits_for_the_lock(nft_node: Node, tmp_path: Path) -> None:
     released = tmp_path / "released"
     with subprocess.Popen(["flock", tmp_path / "lock", "sh", "-c", 'echo; read _; sleep 1; echo >"$0"', released],

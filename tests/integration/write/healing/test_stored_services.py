@@ -46,6 +46,7 @@ def test_the_services_are_forgotten_only_beside_kube_proxy(nft_agent: Agent, tmp
     assert "cali-nat-outgoing" in agent.node.save("ipv4") and "KUBE-SERVICES" not in agent.node.save("ipv4")
 
 
+@pytest.mark.slow
 def test_a_guard_keeps_them_and_a_rollback_knows_the_later_change(nft_agent: Agent, tmp_path: Path) -> None:
     agent = nft_agent
     run(agent, **OLD, guard=None)
@@ -60,6 +61,7 @@ def test_a_guard_keeps_them_and_a_rollback_knows_the_later_change(nft_agent: Age
     assert (later["module"], later["in_rollback"]) == ("kube_nat_chains", True)
 
 
+@pytest.mark.slow
 def test_a_check_without_persistence_does_not_say_that_they_stay(nft_agent: Agent, tmp_path: Path) -> None:
     run(nft_agent, **OLD, guard=None)
     with running("kube-proxy", nft_agent.node, tmp_path):

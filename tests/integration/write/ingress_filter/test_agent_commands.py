@@ -50,8 +50,8 @@ def test_the_boot_loads_the_confirmed_filter_and_nothing_else(site):
     assert after_boot(site)[1] == "".join(site.tables()) != confirmed
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.slow
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("name", "content"), [
     ("applied/egress_nat.json", ""), ("applied/kube_nat_chains.json", "[]"), ("applied/other.json", "{}"),
     ("applied/egress_nat.json", {"params": {"entries": 7}}), ("guard/armed.json", "{"), ("guard/confirmed.json", "")])
@@ -70,6 +70,7 @@ def test_a_damaged_file_does_not_leave_the_ports_open(site, name, content):
         assert not code or path.stem in done.stderr
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["guard/snapshot.json", "guard/armed.json", "applied/egress_nat.json"])
 def test_a_boot_with_a_damaged_file_leaves_out_the_unconfirmed_run(site, name):
@@ -93,6 +94,7 @@ def test_a_damaged_filter_does_not_stop_the_other_modules(site):
     assert done.returncode == 1 and "ingress_filter: NOT restored" in done.stderr and "chain egress" in rules
 
 
+@pytest.mark.slow
 def test_an_opened_filter_stays_open_until_the_next_write(site):
     written = site.tables()
     site.agent.ok("open-filter")

@@ -113,6 +113,7 @@ def test_bad_input_is_refused_before_any_write(site):
     assert "entries[1] is ignored, because earlier entries" in str(site.run(hidden, check=True)["warnings"])
 
 
+@pytest.mark.seeded(cases=6)
 @pytest.mark.slow
 @pytest.mark.parametrize(("entries", "message"), [
     ([{**FOR_OFFICE, "allow": [OFFICE, NEIGHBOUR]}], f"lets in {NEIGHBOUR} to 10250/tcp, 30080/tcp"),
@@ -122,7 +123,6 @@ def test_bad_input_is_refused_before_any_write(site):
     ([{"ports": [NODE_PORT], "allow": [NEIGHBOUR]}, FOR_OFFICE], f"lets in {NEIGHBOUR} to 30080/tcp"),
     ([], "lets in all other clients")])
 @pytest.mark.parametrize("is_flushed", [False, True])
-@pytest.mark.sampled(every=4)
 def test_a_task_that_lets_more_clients_in_is_refused(site, entries, message, is_flushed):
     site.write([FOR_OFFICE], remember=True)
     if is_flushed:
@@ -134,6 +134,7 @@ def test_a_task_that_lets_more_clients_in_is_refused(site, entries, message, is_
     site.write(entries, refuse=[])
 
 
+@pytest.mark.slow
 def test_to_close_a_port_is_a_loss_only_for_a_tracked_client(site):
     def harms(entries):
         return [harm for edit in site.run(entries, check=True, **OWN_TASK)["ingress_edits"] for harm in edit["harms"]]
@@ -163,10 +164,10 @@ def test_an_entry_that_locks_ansible_out_is_always_refused(site, monkeypatch):
     assert site.tables() == []
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("damage", ["flush ruleset", "delete table ip nodenet", "flush chain ip nodenet ingress",
                                     "insert rule ip nodenet ingress accept", "add table ip nodenet { flags dormant; }"])
-@pytest.mark.sampled(every=3)
 def test_the_service_closes_the_ports_again(site, damage):
     site.agent.install()
     site.write([FOR_OFFICE])

@@ -12,16 +12,16 @@ from contextlib import ExitStack
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import ingress_filter
+from support.drivers.own_tasks import drive_plays
+from support.drivers.role import DrivenFleet
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet
-from support.harness.playbooks import run_plays
 from support.harness.waiting import wait_until
 from support.networks.addressed_node import cluster_node
 from support.networks.own_pods import FLOATING_IP, MAPPING, PORT, ROUTER, own_pods
 from support.networks.remote_node import SSH_PORT, running_controller, start_sshd
 from support.networks.tried_site import TriedSite
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 MAIL = "mail/smtp-0"
 CLOSED = {"address": FLOATING_IP, "ports": [PORT], "allow": []}
 NAME = f"{FLOATING_IP}:{PORT}/tcp"
@@ -34,7 +34,6 @@ def site():
         yield created
 
 
-@pytest.mark.ci
 def test_an_entry_is_written_audited_opened_and_undone_without_an_export(site, tmp_path):
     variables = {"node_egress": [], "node_ingress__mail": [CLOSED],
                  "node_expect": [{"from": ROUTER, "to": f"{FLOATING_IP}:{PORT}", "works": False}]}
@@ -75,16 +74,17 @@ def test_explain_names_the_entry(site, tmp_path):
     assert "nft insert" not in answer.flat
 
 
-@pytest.mark.parametrize("has_export", [False, True])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.parametrize("has_export", [True, False])
 def test_the_review_of_a_new_node_names_the_nodes_to_write(site, tmp_path, has_export):
     variables = {"node_prerequisites": False, "persistence_units": "never", "node_kube_nat": False,
                  "node_ingress": [{"ports": [PORT], "allow": []}], "node_pod_networks": ["10.244.0.0/16"],
                  **({"node_cluster": "cluster.json", "node_name": "{{ inventory_hostname }}"} if has_export else {})}
-    fleet = Fleet(tmp_path, {"node1": site.nodes[1]}, **variables)
+    fleet = DrivenFleet(tmp_path, {"node1": site.nodes[1]}, **variables)
     fleet.write("cluster.json", {"apiVersion": "v1", "kind": "List", "items": [cluster_node(1, "192.0.2.11")]})
     fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
     fleet.run("site.yml").ok()
-    fleet = Fleet(tmp_path, {"node1": site.nodes[1], "node2": site.nodes[2]}, **variables)
+    fleet = DrivenFleet(tmp_path, {"node1": site.nodes[1], "node2": site.nodes[2]}, **variables)
     if has_export:
         # A host that gets nothing is no node.
         assert not fleet.run("site.yml").ok().changed()
@@ -105,13 +105,14 @@ def test_a_task_replaces_a_service_that_has_other_code(site, tmp_path):
     options = {"entries": [CLOSED], "state_dir": str(agent.folder)}
     assert agent.install()["changed"] and agent.node.module(module=ingress_filter, **options)["changed"]
     assert agent.node.pod_followers()
-    run_plays(tmp_path, [{"hosts": "nodes", "tasks": [{"metal.nodenet.ingress_filter": options}]}],
-              {"node1": agent.node}).ok()
+    drive_plays(tmp_path, [{"hosts": "nodes", "tasks": [{"metal.nodenet.ingress_filter": options}]}],
+                {"node1": agent.node}).ok()
     assert (agent.folder / "agent/nodenet.pyz").resolve().stem == own_version
     agent.node.exec("nft", "delete table ip nodenet")
     wait_until(lambda: "nodenet" in agent.node.exec("nft", "list", "tables", "ip"), "the rules are back", 30)
 
 
+@pytest.mark.play
 def test_no_name_accepts_a_lockout_over_ssh(tmp_path):
     with ExitStack() as stack:
         site = TriedSite(stack, tmp_path)

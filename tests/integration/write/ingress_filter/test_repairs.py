@@ -63,6 +63,7 @@ def works(client, server):
         return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["flush chain ip nodenet ingress; flush chain ip6 nodenet ingress", "flush ruleset"],
                          ids=["tracked", "untracked"])
 def test_a_repair_ends_only_the_connections_that_the_entries_would_have_dropped(site, damage):
@@ -76,6 +77,7 @@ def test_a_repair_ends_only_the_connections_that_the_entries_would_have_dropped(
             assert [works(*ends) for ends in (earlier, allowed, *intruders)] == [True, True, False, False]
 
 
+@pytest.mark.slow
 def test_a_repair_judges_a_translated_connection_by_the_port_that_its_client_has_used(site):
     site.node.iptables("-t", "nat", "-A", "PREROUTING", "-p", "tcp", "--dport", "443", "-j", "REDIRECT", "--to-ports",
                        str(SERVER_PORT))
@@ -92,6 +94,7 @@ def test_a_repair_judges_a_translated_connection_by_the_port_that_its_client_has
         assert works(*to_open_port)
 
 
+@pytest.mark.slow
 def test_a_repair_leaves_the_connections_of_the_node_itself(site):
     site.write([{"ports": ["1-65535"], "allow": [OFFICE]}])
     with site.clients.listen(NEIGHBOUR, 443) as listener, site.node.connect(NEIGHBOUR, 443) as own:

@@ -39,7 +39,7 @@ def cluster(folder: Path, items: list[Any]) -> str:
     return str(folder / "cluster.json")
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize("cut", [False, True], ids=["whole", "reduced"])
 @pytest.mark.parametrize(("module", "inline", "options"), [
     pytest.param(calico_masq, {"pools": [POOL]}, {}, id="pools"),
@@ -58,6 +58,7 @@ def test_the_file_and_inline_objects_are_equal(nft_node: Node, tmp_path: Path, m
     assert "10." in json.dumps(read["rendered"])
 
 
+@pytest.mark.slow
 def test_the_option_hosts_replaces_nodes_in_the_file(nft_node: Node, tmp_path: Path) -> None:
     found = nft_node.module(module=calico_masq, state="rendered", cluster=cluster(tmp_path, ALL), hosts=["192.0.2.99"],
                             exclusions="pools_and_hosts", calico_version="3.31")
@@ -65,6 +66,7 @@ def test_the_option_hosts_replaces_nodes_in_the_file(nft_node: Node, tmp_path: P
     assert "192.0.2.11" not in json.dumps(found["rendered"])
 
 
+@pytest.mark.slow
 def test_the_option_pools_adds_to_pools_in_the_file(nft_node: Node, tmp_path: Path) -> None:
     path = cluster(tmp_path, [{**BGP, "spec": {"serviceClusterIPs": [{"cidr": "10.0.0.0/8"}]}}, POOL])
     refused = nft_node.module(module=service_loop_block, cluster=path, default_refusal={})

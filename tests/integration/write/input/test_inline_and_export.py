@@ -96,6 +96,7 @@ def converged_rules(folder, export, inventory):
         return everything(host), sorted(host.exec("nft", "-s", "list", "ruleset").splitlines())
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_inline_data_and_the_export_give_the_same_rules(tmp_path, seed):
@@ -126,6 +127,7 @@ def test_a_detected_option_is_not_lost_with_its_kind(nft_node, tmp_path):
     assert "nat_outgoing_address" in run(nft_node, MASQ, options(MASQ, tmp_path, [NODE], POOLS), fails=True)["msg"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("remember", [False, True])
 def test_the_review_names_the_object_that_an_earlier_run_has_ignored(nft_node, tmp_path, remember):
     nft_node.add_interface("wan0", ["203.0.113.11/24"])

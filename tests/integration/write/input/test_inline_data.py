@@ -28,6 +28,7 @@ def warnings_of(result):
     return "\n".join(result["warnings"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("module", "options", "text"), [
     (kube_nat_chains, {"services": MISSPELLED[:1], "endpoint_slices": MISSPELLED[1:]}, "mean spec.externalIPs?"),
     (kube_nat_chains, {"services": [service()]}, "endpoint_slices is not set"),
@@ -53,17 +54,20 @@ def test_services_keep_their_endpoints_if_the_task_forgets_them(nft_node, mode):
     assert "endpoint_slices is not set" in warnings_of(nft_node.module(**task))
 
 
+@pytest.mark.slow
 def test_the_key_of_an_ippool_in_a_short_pool_gets_a_suggestion(nft_node):
     result = nft_node.module(module=calico_masq, state="rendered", pools=[{"cidr": "10.0.0.0/8", "natOutgoing": True}])
     assert "Did you mean masquerade?" in result["msg"]
 
 
+@pytest.mark.slow
 def test_an_address_of_the_node_as_a_floating_ip_gets_a_warning(nft_node):
     nft_node.add_interface("eth7", ["192.0.2.77/24"])
     result = nft_node.module(True, floating_ip, mappings=[{"external": "192.0.2.77", "internal": "10.244.1.5"}])
     assert "is an address of this node" in warnings_of(result)
 
 
+@pytest.mark.slow
 def test_a_cluster_file_is_checked_before_it_is_reduced(nft_node, tmp_path, monkeypatch):
     path, shown = tmp_path / "cluster.json", []
     path.write_text(json.dumps({"kind": "List", "items": MISSPELLED}))
@@ -74,6 +78,7 @@ def test_a_cluster_file_is_checked_before_it_is_reduced(nft_node, tmp_path, monk
                      "spec.externalIPs?"]
 
 
+@pytest.mark.slow
 def test_the_inline_example_of_the_documentation_runs_without_warnings(nft_node):
     options = yaml.safe_load(kube_nat_chains.EXAMPLES)[0]["metal.nodenet.kube_nat_chains"]
     assert options["services"] and not warnings_of(nft_node.module(**options))

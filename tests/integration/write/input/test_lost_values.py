@@ -33,8 +33,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
     task_options,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_values import check_node_values
+from support.drivers.role import DrivenFleet
 from support.harness.ansible_versions import trust_as_template
-from support.harness.fleet import Fleet
 from support.harness.node import node as new_node
 from support.samples.builders import endpoint_slice, service
 from support.samples.gates import proxy_config
@@ -204,6 +204,7 @@ def fault_of(role, before, inventory, variable):
     return ""
 
 
+@pytest.mark.seeded(cases=12)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "variable"), [(name, variable) for name, inventory in INVENTORIES.items()
                                                 for variable in inventory if variable != OBJECTS])
@@ -215,11 +216,11 @@ def test_each_value_at_each_depth_can_be_lost(applied, name, variable):
     assert not any(faults.values()), "\n".join(f"{case}: {fault}" for case, fault in faults.items() if fault)
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("path", [
     (0, "spec", "loadBalancerSourceRanges"), (0, "metadata", "namespace"), (0, "status"), (1, "endpoints"),
     (1, "endpoints", 1, "conditions", "ready"), (1, "ports", 0, "name"), (2, "spec", "natOutgoing"),
     (3, "spec", "floatingIPs"), (7, "metadata", "annotations")], ids=str)
-@pytest.mark.sampled(every=5)
 def test_a_value_in_the_cluster_objects_can_be_lost(applied, path):
     role, inventory = applied("objects"), INVENTORIES["objects"]
     assert not fault_of(role, role.options(inventory), replaced(inventory, (OBJECTS, *path), None), OBJECTS)
@@ -294,7 +295,6 @@ def detectable(role: Role, floating_ips: str = "Disabled") -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("is_rebooted", [False, True])
-@pytest.mark.sampled(every=2)
 def test_a_null_for_a_limit_fails_although_the_same_value_is_detected(role: Role, is_rebooted: bool) -> None:
     unset = detectable(role)
     inventory = {**unset, **{variable: value for variable, (_module, value) in DETECTED_LIMITS.items()}}
@@ -366,9 +366,9 @@ def test_an_export_of_the_api_server_has_no_blanks(export):
     assert not list(blanks_in_cluster(OBJECTS, json.loads((CONFORMANCE / export).read_text())["items"]))
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("export", ["cases/r011/cluster.json", "calico_clusters/p04-admin-deny/cluster.json"])
 @pytest.mark.parametrize("as_inventory", [in_variables, lambda objects: {OBJECTS: objects}], ids=["inline", "objects"])
-@pytest.mark.sampled(every=4)
 def test_an_export_with_moved_pods_passes_with_and_without_a_record(role, export, as_inventory):
     objects = json.loads((CONFORMANCE / export).read_text())["items"]
     settings = {"node_calico_nat": False, "node_remember": False, "node_families": ["ipv4"]}
@@ -444,7 +444,6 @@ def test_the_api_server_has_null_for_no_endpoints(role):
     ("service_loop_block", {"cidrs": ["10.96.0.0/12"]},
      {"bgp_configuration": calico("BGPConfiguration", "default", serviceExternalIPs=[{"cidr": "203.0.113.1/24"}])},
      "bgp_configuration: spec.serviceExternalIPs[0].cidr: '203.0.113.1/24' has host")])
-@pytest.mark.sampled(every=5)
 def test_a_task_keeps_the_rules_also_of_an_earlier_release(role, module, written, lost, name):
     def run(arguments):
         arguments = {**arguments, "state_dir": str(role.folder / "state")}
@@ -460,18 +459,17 @@ def test_a_task_keeps_the_rules_also_of_an_earlier_release(role, module, written
 
 @pytest.fixture
 def fleet(tmp_path, nft_node):
-    return Fleet(tmp_path, {"node1": nft_node}, node_prerequisites=False, persistence_units="never",
-                 nodenet_commit_confirm=False, node_families=["ipv4"], calico_nat_masq=False, calico_nat_host_ips=False,
-                 calico_nat_service_loop_block=False, kube_nat_services=[DB], kube_nat_endpoint_slices=[DB_SLICE],
-                 **{MAPPINGS: [FIRST], f"{MAPPINGS}__web": [SECOND]})
+    return DrivenFleet(tmp_path, {"node1": nft_node}, node_prerequisites=False, persistence_units="never",
+                       nodenet_commit_confirm=False, node_families=["ipv4"], calico_nat_masq=False,
+                       calico_nat_host_ips=False, calico_nat_service_loop_block=False, kube_nat_services=[DB],
+                       kube_nat_endpoint_slices=[DB_SLICE], **{MAPPINGS: [FIRST], f"{MAPPINGS}__web": [SECOND]})
 
 
 def assert_no_blanks():
     assert read_runtime_file(f"input-{KUBE}")["blanks"] == []
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
     fleet.role("node", node_calico_nat=True).ok()
     # The empty defaults of the role are no blanks, or each run would check its modules twice.
@@ -487,11 +485,10 @@ def test_role_plan_and_apply_fail_before_the_first_module_writes(fleet):
     assert SECOND["external"] not in fleet.saves()["node1"]["ipv4"]
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_plan_and_apply_judge_a_null_in_the_cluster_objects(tmp_path, nft_node):
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_prerequisites=False, node_persistence=False,
-                  nodenet_commit_confirm=False, node_families=["ipv4"])
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_prerequisites=False, node_persistence=False,
+                        nodenet_commit_confirm=False, node_families=["ipv4"])
     fleet.playbook("apply", **{OBJECTS: [WEB, WEB_SLICE]}).ok()
     before = fleet.saves()
     lost = [replaced(WEB, ("spec", "loadBalancerSourceRanges"), None), WEB_SLICE]

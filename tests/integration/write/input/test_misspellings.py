@@ -144,7 +144,8 @@ def with_typo(options, path, is_key, rng):
     return options, typo
 
 
-@pytest.mark.seeded
+@pytest.mark.slow
+@pytest.mark.seeded(cases=5)
 @DATAPLANES
 @pytest.mark.parametrize("name", INPUTS)
 def test_one_wrong_letter_changes_no_rule(node, run, name, dataplane):
@@ -172,6 +173,7 @@ def test_the_error_names_object_field_value_and_option(node, run, dataplane):
     assert succeeded(run(kube_nat_chains, mistyped, dataplane, allow_empty=True))["changed"]
 
 
+@pytest.mark.slow
 @DATAPLANES
 def test_a_misspelling_that_loses_nothing_stays_a_warning_beside_a_removal(run, dataplane):
     succeeded(run(kube_nat_chains, SERVICES, dataplane))
@@ -181,6 +183,7 @@ def test_a_misspelling_that_loses_nothing_stays_a_warning_beside_a_removal(run, 
     assert result["changed"] and any("Did you mean spec.ports?" in warning for warning in result["warnings"])
 
 
+@pytest.mark.slow
 @DATAPLANES
 def test_a_slice_that_outlives_its_service_stops_only_a_run_that_keeps_the_address(run, dataplane):
     def write(*services):
@@ -194,6 +197,7 @@ def test_a_slice_that_outlives_its_service_stops_only_a_run_that_keeps_the_addre
     assert succeeded(write(service("other", "10.96.0.25")))["changed"]
 
 
+@pytest.mark.slow
 def test_a_change_of_the_dataplane_or_of_all_rules_hides_no_loss(run):
     succeeded(run(kube_nat_chains, SERVICES))
     assert "nodeport" in run(kube_nat_chains, replaced(SERVICES, "nodePort", "nodeport"), "nftables")["msg"]
@@ -203,6 +207,7 @@ def test_a_change_of_the_dataplane_or_of_all_rules_hides_no_loss(run):
     assert "allow_empty" in run(service_loop_block, mistyped, action="reject")["msg"]
 
 
+@pytest.mark.slow
 def test_a_task_for_single_entries_is_checked(run):
     module, options = INPUTS["pools"]
     succeeded(run(module, options))
@@ -210,6 +215,7 @@ def test_a_task_for_single_entries_is_checked(run):
     assert "IPPool six: spec.natOutgoin: True" in run(module, single, exclusive=False)["msg"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("externalIPs", "externalIps"), ('"Service"', '"Servce"'),
                                           ("service-name", "servicename"), ('"VIP"', '"Vip"'),
                                           ("10.244.1.6", "10.244.1.b")])
@@ -225,6 +231,7 @@ def test_a_file_is_checked_whoever_reads_it(node, run, tmp_path, old, new):
     assert state_of(node) == before
 
 
+@pytest.mark.slow
 def test_objects_from_the_api_are_taken_as_they_are(run):
     items = [pod("web", "10.244.1.5", uid="1", annotations=ANNOTATION)]
     succeeded(run(floating_ip, {}, export=items, enabled=True))
@@ -232,6 +239,7 @@ def test_objects_from_the_api_are_taken_as_they_are(run):
     assert succeeded(run(floating_ip, {}, export=items, enabled=True))["changed"]
 
 
+@pytest.mark.slow
 def test_a_name_that_the_export_lacks_keeps_the_rule_of_a_running_pod(run):
     module, options = INPUTS["mappings"]
     succeeded(run(module, options))
@@ -242,6 +250,7 @@ def test_a_name_that_the_export_lacks_keeps_the_rule_of_a_running_pod(run):
     assert succeeded(run(module, options, export=[pod("other", "fd00:244::6")]))["changed"]
 
 
+@pytest.mark.slow
 def test_a_floating_ip_is_removed_by_its_address(node, run):
     module, options = INPUTS["mappings"]
     succeeded(run(module, options))

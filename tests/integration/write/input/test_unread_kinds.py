@@ -25,9 +25,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.colle
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.drivers.calico import everything, rules
+from support.drivers.role import DrivenFleet
 from support.fakes.cluster_api import TOKEN, api_server
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.follower import followed_cluster, follower
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
@@ -86,7 +87,6 @@ def audit(node, module, options):
 
 
 @pytest.mark.guarantee(5)
-@pytest.mark.sampled(every=6)
 @pytest.mark.parametrize(("module", "kind"), [
     (floating_ip, "Pod"), (service_loop_block, "BGPConfiguration"), (service_loop_block, "FelixConfiguration"),
     (calico_masq, "Node"), (calico_masq, "FelixConfiguration"), (floating_ip, "FelixConfiguration")])
@@ -102,6 +102,7 @@ def test_rules_stay_if_their_kind_was_not_read(kube_node, sent, module, kind):
     assert everything(kube_node) != before
 
 
+@pytest.mark.slow
 def test_the_last_floating_ip_is_removed_if_pods_were_read(kube_node, sent):
     write(kube_node, floating_ip, **sent(OBJECTS))
     assert rules(kube_node, "nat", "cali-fip-dnat")
@@ -113,6 +114,7 @@ def test_the_last_floating_ip_is_removed_if_pods_were_read(kube_node, sent):
     assert not audit(kube_node, floating_ip, sent(without("Pod"), "PodList"))["findings"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("module", "kinds"), [(calico_masq, ["IPPool"]), (floating_ip, ["Pod"]),
                                                (service_loop_block, ["IPPool", "BGPConfiguration"])])
 def test_an_audit_tells_whether_the_node_uses_what_it_cannot_compare(kube_node, sent, module, kinds):
@@ -192,20 +194,20 @@ def test_explain_knows_that_endpoints_were_not_read():
     assert question.destination.endpoints is None and "contains no EndpointSlice" in question.notes[-1]
 
 
+@pytest.mark.slow
 def test_readiness_names_what_it_could_not_check(nft_node, sent):
     options = {name: value for name, value in sent(without("Service")).items() if name != "families"}
     result = nft_node.run_module(nftables_readiness, options)
     assert not result["ready"] and "contains no Service" in result["not_checked"][-1]["reason"]
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_snapshots_tell_which_kinds_were_read(kube_node, tmp_path):
     lists = {"/api/v1/services": ("v1", "Service"), "/api/v1/nodes": ("v1", "Node"), "/api/v1/pods": ("v1", "Pod"),
              "/apis/discovery.k8s.io/v1/endpointslices": ("discovery.k8s.io/v1", "EndpointSlice"),
              "/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap"),
              f"/apis/{CALICO}/felixconfigurations": (CALICO, "FelixConfiguration")}
-    fleet = Fleet(tmp_path, {"node1": kube_node})
+    fleet = DrivenFleet(tmp_path, {"node1": kube_node})
     with api_server({path: (version, kind, [item for item in OBJECTS if item["kind"] == kind])
                      for path, (version, kind) in lists.items()}) as server:
         api = {"host": server.host, "api_key": TOKEN}
@@ -222,10 +224,10 @@ def test_snapshots_tell_which_kinds_were_read(kube_node, tmp_path):
     assert not rules(kube_node, "nat", "cali-fip-dnat")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_audit_notes_the_guards_and_leaves_them_in_force(kube_node, tmp_path):
-    fleet = Fleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file=str(tmp_path / "cluster.json"),
-                  node_calico_nat=False, node_name="node1")
+    fleet = DrivenFleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file=str(tmp_path / "cluster.json"),
+                        node_calico_nat=False, node_name="node1")
     fleet.write("cluster.json", cluster([], services=0))
     run = fleet.playbook("verify").failed("Not compared: node1")
     [note] = [one["evidence"] for one in fleet.read(".nodenet/verify.json")["findings"]
@@ -234,10 +236,10 @@ def test_an_audit_notes_the_guards_and_leaves_them_in_force(kube_node, tmp_path)
     fleet.playbook("plan").failed("contains no Service")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_audit_fails_if_its_export_lets_it_compare_no_node(kube_node, tmp_path):
-    fleet = Fleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file="cluster.json", node_calico_nat=False,
-                  node_name="node1")
+    fleet = DrivenFleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file="cluster.json", node_calico_nat=False,
+                        node_name="node1")
     fleet.write("cluster.json", {"kind": "List", "items": [{"apiVersion": "v1", "kind": "Node",
                                                             "metadata": {"name": "node1"}}]})
     fleet.playbook("verify").failed("Not compared: node1")

@@ -139,6 +139,7 @@ def test_the_rules_are_used_if_kube_proxy_does_not_answer(nft_node: Node, tmp_pa
     assert any("does not answer" in warning for warning in result["warnings"])
 
 
+@pytest.mark.slow
 def test_a_new_node_gets_the_version_of_the_node_object(nft_node: Node, tmp_path: Path) -> None:
     cluster = tmp_path / "cluster.json"
     one = {"kind": "Node", "metadata": {"name": "n1"}, "status": {"nodeInfo": {"kubeletVersion": "v1.31.2"}}}
@@ -177,12 +178,13 @@ def test_the_default_node_port_address_of_a_stopped_proxy_in_nftables_mode_is_no
     assert differs or not [text for text in result["warnings"] if "nodeport_addresses" in text]
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("mode", "configured", "follows"), [
     ("nftables", [], True), ("nftables", ["198.51.100.0/24"], True), ("iptables", ["198.51.100.0/24"], True),
     ("nftables", None, False), ("iptables", None, False),
     # This ConfigMap would open node ports on all addresses, so the node keeps its networks.
     ("iptables", [], False)])
-@pytest.mark.sampled(every=5)
 def test_a_former_address_in_the_rules_does_not_overrule_the_cluster(
     nft_node: Node, tmp_path: Path, mode: str, configured: list[str] | None, follows: bool
 ) -> None:
@@ -218,6 +220,7 @@ def export_with_pod_cidrs(path: Path, *addresses: str, has_node: bool = True) ->
     return {"cluster": str(path), "remote_src": True, "node_name": "n1"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_pods_are_recognised_as_soon_as_endpoints_show_their_network(nft_node: Node, tmp_path: Path, mode: str) -> None:
     path = tmp_path / "cluster.json"
@@ -231,6 +234,7 @@ def test_pods_are_recognised_as_soon_as_endpoints_show_their_network(nft_node: N
         assert not result["changed"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "masquerade_all"), [("iptables", False), ("iptables", True), ("nftables", False)])
 def test_rules_of_kube_proxy_without_a_network_of_pods_stay(nft_node: Node, tmp_path: Path, mode: str,
                                                             masquerade_all: bool) -> None:

@@ -108,7 +108,6 @@ def test_saved_rules(nft_node, tmp_path, mode):
     assert "external-ips-off" in codes_of(answer, "node1")
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("mode", MODES)
 def test_a_lost_rule_is_not_taken_for_the_gate(nft_node, tmp_path, mode):
     # These are the rules of a node on which only that of the external IP was deleted.

@@ -25,8 +25,6 @@ from support.packets.flows import listed_flows, make_flow
 from support.packets.traffic import replying_server, run_server
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.sampled(every=4)
-
 DNS = [{"name": "dns", "port": 53, "protocol": "UDP", "nodePort": 30053}]
 
 
@@ -86,6 +84,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
     assert flows(proxy_node) == []
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("after", ["scaled to zero", "service deleted", "all removed"])
 @pytest.mark.parametrize(("proxy_node", "layout"), [("nft", "1.24"), ("nft", "1.30"), ("nft", "1.36"),
                                                     ("legacy", "1.36"), ("nftables mode", "1.36")],
@@ -140,6 +139,7 @@ def test_f081_ipv6_flows_are_deleted(proxy_node: Node) -> None:
     assert flows(proxy_node) == ["fd00:96::10:53 > 2001:db8:9::6"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_conntrack_cleanup_can_be_disabled(dns_node: Node) -> None:
     flow(dns_node, "10.96.0.10", "10.244.1.5:5353")
@@ -148,6 +148,7 @@ def test_conntrack_cleanup_can_be_disabled(dns_node: Node) -> None:
     assert flows(dns_node) == ["10.96.0.10:53 > 10.244.1.5"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_flows_are_not_deleted_if_the_rules_cannot_be_written(dns_node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     flow(dns_node, "10.96.0.10", "10.244.1.5:5353")
@@ -163,7 +164,6 @@ def _fail(*_arguments: object) -> list[Any]:
 
 
 @pytest.mark.slow
-@pytest.mark.sampled(every=2)
 def test_flows_to_a_terminating_pod_stay_until_it_is_gone(dns_node: Node) -> None:
     for destination, port in (("10.96.0.10", 53), ("192.0.2.11", 30053)):
         flow(dns_node, destination, "10.244.1.5:5353", port)
@@ -221,6 +221,7 @@ def network(proxy_node: Node) -> Iterator[PodNetwork]:
         yield one
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_f077_a_client_with_a_fixed_port_reaches_the_new_pod(network: PodNetwork) -> None:
     first, second, _third = network.pods
@@ -244,6 +245,7 @@ def test_f077_a_client_with_a_fixed_port_reaches_the_new_pod(network: PodNetwork
         assert replying_pod() == first
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_node_addresses_are_normalised(proxy_node: Node) -> None:
     arguments = {"node_addresses": ["192.000.002.011", "2001:0DB8::0011"]}

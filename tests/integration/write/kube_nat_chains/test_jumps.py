@@ -9,8 +9,6 @@ import pytest
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 JUMP = '-A PREROUTING -m comment --comment "kubernetes service portals" -j KUBE-SERVICES'
 HOSTPORTS = "-A PREROUTING -m addrtype --dst-type LOCAL -j KUBE-HOSTPORTS"
@@ -42,6 +40,8 @@ def test_f032_jumps_of_other_programs_above_ours_are_no_difference(kube_node: No
         f"chain {parent}: foreign rules above our jumps: 1" for parent in ("FORWARD", "PREROUTING", "POSTROUTING")]
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.parametrize(("table", "parent", "rule"), [
     ("filter", "INPUT", "-s 203.0.113.0/24 -j DROP"),
     ("filter", "FORWARD", "-j ACCEPT"),
@@ -59,6 +59,8 @@ def test_a_foreign_rule_above_ours_that_can_take_traffic_is_reported(kube_node: 
         assert rule in warning
 
 
+@pytest.mark.slow
+@pytest.mark.both_backends
 def test_f032_missing_jumps_are_inserted_above_foreign_rules(kube_node: Node) -> None:
     insert(kube_node, "KUBE-HOSTPORTS", "-m", "addrtype", "--dst-type", "LOCAL")
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
@@ -73,6 +75,8 @@ def test_f032_missing_jumps_are_inserted_below_felix_jumps(kube_node: Node) -> N
     assert kube_node.module(check=True, **CLUSTER)["notes"] == []
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])
 @pytest.mark.slow
 def test_the_kubelets_firewall_jump_may_stand_anywhere_among_ours(kube_node: Node, layout: str) -> None:

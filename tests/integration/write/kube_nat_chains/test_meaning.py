@@ -11,12 +11,11 @@ import pytest
 from support.harness.node import LOCK, Node
 from support.samples.builders import endpoint_slice, port_chain, service
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 SVC = port_chain("SVC")
 THREE = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5", "10.244.3.5")]}
 
 
+@pytest.mark.both_backends
 def test_f001_f018_rules_in_other_spellings_are_no_change(kube_node: Node) -> None:
     kube_node.four_ways(**THREE, backend=kube_node.backend)
     desired = kube_node.saves()
@@ -43,6 +42,7 @@ COMMIT
     assert "KUBE-FORWARD -m mark --mark 0x4000/0x4000 -m comment" in saved
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f017_a_probability_rounded_to_five_digits_is_corrected_once(kube_node: Node) -> None:
     kube_node.four_ways(**THREE, backend=kube_node.backend)
@@ -56,6 +56,7 @@ def test_f017_a_probability_rounded_to_five_digits_is_corrected_once(kube_node: 
     assert kube_node.saves() == desired
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f016_counters_are_no_change(kube_node: Node) -> None:
     kube_node.four_ways(**THREE, backend=kube_node.backend)
@@ -66,13 +67,15 @@ def test_f016_counters_are_no_change(kube_node: Node) -> None:
     assert not kube_node.module(check=True, **THREE)["changed"]
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
+@pytest.mark.both_backends
 @pytest.mark.parametrize("edit", [
     ("-D", SVC, "1"),
     ("-A", "KUBE-POSTROUTING", "-j", "RETURN"),
     ("-F", "KUBE-MARK-MASQ"),
     ("-I", "KUBE-NODEPORTS", "-p", "tcp", "--dport", "30999", "-j", "KUBE-MARK-MASQ"),
 ])
-@pytest.mark.sampled(every=4)
 def test_f038_manual_changes_are_reverted(kube_node: Node, edit: tuple[str, ...]) -> None:
     kube_node.four_ways(**THREE, backend=kube_node.backend)
     desired = kube_node.saves()
@@ -100,6 +103,7 @@ def test_f040_ipv4_rules_are_not_written_for_ipv6(kube_node: Node) -> None:
     assert "127.0.0.0/8" in kube_node.save("ipv4")
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f047_f048_addresses_are_normalised(kube_node: Node) -> None:
     objects = {
@@ -115,6 +119,7 @@ def test_f047_f048_addresses_are_normalised(kube_node: Node) -> None:
     assert any("198.051.100.007" in warning and "default/web" in warning for warning in result["warnings"])
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f054_the_longest_names_are_accepted(kube_node: Node) -> None:
     namespace, name, port = "n" * 63, "s" * 63, "p" * 15
@@ -128,6 +133,9 @@ def test_f054_the_longest_names_are_accepted(kube_node: Node) -> None:
     assert namespace + "/" + name in kube_node.save("ipv4")
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])
 def test_f076_only_our_bit_of_the_mark_is_written(kube_node: Node, layout: str) -> None:
     kube_node.four_ways(**THREE, layout=layout, masquerade_bit=18, backend=kube_node.backend)

@@ -26,8 +26,6 @@ from support.packets.flows import flows, make_flow
 from support.packets.traffic import ContinuousClient, run_server
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 MODES = ("iptables", "nftables")
 OPTIONS: dict[str, Any] = {"layout": "1.37", "detect_local": {"cidrs": ["10.244.0.0/16"]}, "node_name": "node1"}
 CLUSTER: dict[str, Any] = {
@@ -107,6 +105,7 @@ def _talk(one: socket.socket, other: socket.socket) -> None:
         assert receiver.recv(100) == b"still there?"
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_no_connection_fails(kube_node: Node) -> None:
     with PodNetwork(kube_node, pods=2) as network, run_server(network.pod_nodes[0], "pod", 8080):
@@ -124,6 +123,8 @@ def test_no_connection_fails(kube_node: Node) -> None:
                 assert bad == 0, reasons
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_rules_of_other_programs_stay(kube_node: Node, modes: tuple[str, str]) -> None:
     old, new = modes
@@ -171,7 +172,8 @@ def test_the_plan_has_a_hash_and_a_cause(nft_node: Node, modes: tuple[str, str])
     apply(nft_node, new, expect_plan=predicted["plan_sha256"])
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 def test_a_failed_removal_restores_the_old_mode(kube_node: Node, modes: tuple[str, str], shims: Shims) -> None:
     old, new = modes
     apply(kube_node, old)
@@ -220,7 +222,7 @@ def test_a_running_kube_proxy_keeps_its_rules(nft_node: Node, modes: tuple[str, 
     assert rules(nft_node) == before
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 def test_a_rollback_restores_the_old_mode(nft_agent: Agent, modes: tuple[str, str]) -> None:
     old, new = modes
     one = nft_agent.node
@@ -278,6 +280,7 @@ def test_the_program_that_follows_the_cluster_uses_the_new_mode(nft_agent: Agent
             assert modes_of(one) == [new]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("change", "sysctl", "has_kubelet"), [
     ({"mode": "nftables"}, 1, False), ({"state": "absent"}, 1, False), ({"mode": "nftables"}, 0, False),
     ({"mode": "nftables"}, 1, True)])

@@ -72,6 +72,7 @@ def test_a_failed_transaction_changes_nothing(nft_node: Node, shims: Shims) -> N
     assert tables(nft_node) == before
 
 
+@pytest.mark.slow
 def test_nothing_is_written_beside_a_running_kube_proxy(nft_node: Node, tmp_path: Path) -> None:
     with running("kube-proxy", nft_node, tmp_path):
         refused = nft_node.module(**CLUSTER)
@@ -80,6 +81,7 @@ def test_nothing_is_written_beside_a_running_kube_proxy(nft_node: Node, tmp_path
         assert tables(nft_node) == ""
 
 
+@pytest.mark.slow
 def test_an_expected_plan(nft_node: Node) -> None:
     plan = nft_node.module(check=True, **CLUSTER)["plan_sha256"]
     assert "expect_plan" in nft_node.module(**LARGER, expect_plan=plan)["msg"]
@@ -112,6 +114,7 @@ def test_rendered_and_gathered_texts_are_equal(nft_node: Node) -> None:
 
 # --- the node agent ---
 
+@pytest.mark.slow
 def test_a_guard_restores_the_old_table(nft_agent: Agent) -> None:
     one = nft_agent.node
     apply(one, **CLUSTER, **nft_agent.options)

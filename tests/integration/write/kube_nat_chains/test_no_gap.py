@@ -15,8 +15,6 @@ from support.networks.pod_network import PodNetwork
 from support.packets.traffic import ContinuousClient, run_server
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.both_backends
-
 _OTHERS = 600
 
 
@@ -30,8 +28,9 @@ def _cluster(pods: list[str], others: int, generation: int = 1) -> dict[str, Any
     return {"services": services, "endpoint_slices": slices}
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 @pytest.mark.guarantee(3)
-@pytest.mark.sampled(every=2)
 def test_no_connection_fails_while_many_other_services_change(proxy_node: Node) -> None:
     one = proxy_node
     # In iptables mode, endpoints have chains of their own.
@@ -68,6 +67,7 @@ def test_no_connection_fails_while_a_very_long_chain_is_replaced(nft_node: Node)
     assert bad == 0, reasons
 
 
+@pytest.mark.slow
 def test_the_client_leaves_no_sockets_that_could_reject_its_later_connections(nft_node: Node) -> None:
     with nft_node.listen("127.0.0.1", 8080) as server, ContinuousClient(nft_node, "127.0.0.1", 8080, seconds=30):
         server.settimeout(30)

@@ -17,8 +17,6 @@ from support.networks.pod_network import PodNetwork
 from support.packets.traffic import REFUSED, Reply, replying_server, request, run_server
 from support.samples.builders import endpoint, endpoint_slice, service
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 CLIENT, NODE, NODE_PORT = "192.0.2.99", "192.0.2.11", 30080
 LOCAL, REMOTE = endpoint("10.244.1.5", node="node1"), endpoint("10.244.2.5", node="node2")
 
@@ -44,6 +42,7 @@ def apply(network: PodNetwork, *endpoints: Any, **spec: Any) -> dict[str, Any]:
     return arguments
 
 
+@pytest.mark.both_backends
 def test_packets_reach_all_frontends(network: PodNetwork) -> None:
     apply(network, LOCAL, externalIPs=["198.51.100.9"])
     pod = network.pod_nodes[1]
@@ -66,6 +65,7 @@ def test_only_nftables_mode_refuses_connections_to_unused_ports(network: PodNetw
     assert reply == (REFUSED if network.node.mode == "nftables" else None)
 
 
+@pytest.mark.slow
 def test_a_service_without_endpoints_refuses_connections(network: PodNetwork) -> None:
     apply(network)
     assert request(network.pod_nodes[0], "tcp", "10.96.0.10", 80) == REFUSED
@@ -106,7 +106,6 @@ def test_source_ranges(network: PodNetwork) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.sampled(every=2)
 def test_session_affinity_and_balancing(network: PodNetwork) -> None:
     apply(network, LOCAL, REMOTE)
     assert {replying_server(network.client, "tcp", NODE, NODE_PORT) for _try in range(24)} == {"pod0", "pod1"}

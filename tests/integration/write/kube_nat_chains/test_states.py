@@ -15,8 +15,6 @@ from support.fakes.shims import Shims
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, port_chain, service
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5")]}
 
 
@@ -24,6 +22,8 @@ def ours(text: str) -> list[str]:
     return [line for line in text.splitlines() if "KUBE-" in line]
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])
 def test_gathered_returns_what_rendered_returned(kube_node: Node, layout: str) -> None:
@@ -36,6 +36,7 @@ def test_gathered_returns_what_rendered_returned(kube_node: Node, layout: str) -
     assert gathered["gathered"] == rendered["rendered"]
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_rendered_text_is_valid_input_for_iptables_restore(kube_node: Node) -> None:
     for family, tables in kube_node.module(state="rendered", **CLUSTER)["rendered"].items():
@@ -49,10 +50,13 @@ def test_rendered_needs_neither_root_nor_iptables(nft_node: Node) -> None:
     assert port_chain("SVC") in result["rendered"]["ipv4"]["nat"]
 
 
+@pytest.mark.both_backends
 def test_gathered_on_an_empty_node_is_empty(kube_node: Node) -> None:
     assert kube_node.module(state="gathered")["gathered"] == {"ipv4": {}, "ipv6": {}}
 
 
+@pytest.mark.slow
+@pytest.mark.both_backends
 def test_absent_on_an_empty_node_changes_nothing(kube_node: Node) -> None:
     assert not kube_node.module(state="absent")["changed"]
     assert ours("".join(kube_node.saves().values())) == []
@@ -102,7 +106,6 @@ REFUSED: list[tuple[dict[str, Any], list[str]]] = [
 
 
 @pytest.mark.parametrize(("arguments", "words"), REFUSED, ids=[" ".join(words)[:40] for _arguments, words in REFUSED])
-@pytest.mark.sampled(every=9)
 def test_invalid_options_are_named_and_nothing_is_written(nft_node: Node, arguments: dict[str, Any],
                                                           words: list[str]) -> None:
     nft_node.module(**CLUSTER)
@@ -122,6 +125,7 @@ def test_allow_empty_accepts_a_cluster_without_services(kube_node: Node) -> None
     assert ":KUBE-SERVICES" in kube_node.save("ipv4")
 
 
+@pytest.mark.slow
 def test_f062_a_node_name_without_endpoints_gives_a_warning(nft_node: Node) -> None:
     entry = {"addresses": ["10.244.1.5"], "nodeName": "worker-01.example.net", "conditions": {}}
     result = nft_node.module(services=[service()], endpoint_slices=[endpoint_slice(entry)], node_name="worker-01")
@@ -129,6 +133,7 @@ def test_f062_a_node_name_without_endpoints_gives_a_warning(nft_node: Node) -> N
     assert len([warning for warning in result["warnings"] if "worker-01" in warning]) == 1
 
 
+@pytest.mark.slow
 def test_node_name_defaults_to_the_host_name(nft_node: Node) -> None:
     here = os.uname().nodename.lower()
     entry = {"addresses": ["10.244.1.5"], "nodeName": here, "conditions": {}}
@@ -137,6 +142,7 @@ def test_node_name_defaults_to_the_host_name(nft_node: Node) -> None:
     assert port_chain("SVL") in nft_node.save("ipv4")
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_a_large_change_is_split_into_several_restores(kube_node: Node, shims: Shims,
                                                        monkeypatch: pytest.MonkeyPatch) -> None:
@@ -164,6 +170,7 @@ def test_a_large_change_is_split_into_several_restores(kube_node: Node, shims: S
     assert ours("".join(kube_node.saves().values())) == []
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f074_editing_a_long_chain_gives_the_same_order_as_a_new_chain(kube_node: Node) -> None:
     """If two services have the same address, the first rule wins. So the order must be the same on all nodes."""

@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy import vanished_services
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
-from support.harness.fleet import Fleet
+from support.drivers.role import DrivenFleet
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 MODES = ("iptables", "nftables")
@@ -67,7 +67,6 @@ def reboot(node):
 
 @pytest.mark.parametrize(("source", "rest", "vanished"), [
     ("sent", SHOP, f"{NO_API} and {NO_DNS}"), ("inline", [*API, *SHOP], NO_DNS), ("remote_src", [*DNS, *SHOP], NO_API)])
-@pytest.mark.sampled(every=3)
 def test_the_run_fails_until_it_is_overruled(nft_node, given, source, rest, vanished):
     write(nft_node, **given(ALL, source))
     assert_refused(nft_node, vanished, **given(rest, source))
@@ -75,18 +74,20 @@ def test_the_run_fails_until_it_is_overruled(nft_node, given, source, rest, vani
     assert write(nft_node, masquerade_all=True, **given(rest, source))["changed"]
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("new_mode", MODES)
 @pytest.mark.parametrize("old_mode", MODES)
 @pytest.mark.parametrize("dns", [
     pytest.param(DNS, id="ipv4"),
     pytest.param([service("kube-dns", "kube-system", clusterIP="fd00:96::a")], id="ipv6 without endpoints")])
-@pytest.mark.sampled(every=5)
 def test_the_rules_alone_tell_what_the_node_had(nft_node, given, old_mode, new_mode, dns):
     # The file is overwritten, so the node knows as little about it as about the input of a kube-proxy.
     write(nft_node, mode=old_mode, **given([*dns, *SHOP], "remote_src"))
     assert_refused(nft_node, NO_DNS, mode=new_mode, takeover=True, **given(SHOP, "remote_src"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", MODES)
 def test_a_node_that_had_ipvs_mode_had_these_services(nft_node, given, mode):
     nft_node.load("ipv4", "*nat\n:KUBE-SERVICES - [0:0]\n:KUBE-NODE-PORT - [0:0]\n-A PREROUTING -j KUBE-SERVICES\n"
@@ -95,8 +96,8 @@ def test_a_node_that_had_ipvs_mode_had_these_services(nft_node, given, mode):
     assert write(nft_node, mode=mode, takeover=True, **given(ALL))["changed"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["sent", "inline", "remote_src"])
-@pytest.mark.sampled(every=3)
 def test_the_last_applied_configuration_counts_after_a_reboot(nft_node, given, source):
     write(nft_node, remember=True, **given(ALL, source))
     reboot(nft_node)
@@ -104,6 +105,7 @@ def test_the_last_applied_configuration_counts_after_a_reboot(nft_node, given, s
     assert_refused(nft_node, NO_API, **given([*DNS, *SHOP], source))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("source", "remember"), [("sent", False), ("remote_src", True)])
 def test_the_last_run_counts_after_a_flush(nft_node, given, source, remember):
     write(nft_node, remember=remember, **given(ALL, source))
@@ -111,6 +113,7 @@ def test_the_last_run_counts_after_a_flush(nft_node, given, source, remember):
     assert_refused(nft_node, NO_DNS, remember=remember, **given([*API, *SHOP], source))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rest", [
     pytest.param([*API, service("kube-dns", "kube-system", clusterIP="None")], id="headless"),
     pytest.param([*API, service("kube-dns", "kube-system", clusterIP="fd00:96::a")], id="other family"),
@@ -120,6 +123,7 @@ def test_a_namespace_that_still_has_a_service_has_not_vanished(nft_node, given, 
     assert write(nft_node, families=["ipv4"], **given(rest))["changed"]
 
 
+@pytest.mark.slow
 def test_similar_names_do_not_count(nft_node, given):
     similar = [service("kubernetes-dashboard", clusterIP="10.96.0.2"), service("kubernetes", "not-default"),
                service("dns", "my-kube-system", clusterIP="10.96.0.3")]
@@ -127,17 +131,20 @@ def test_similar_names_do_not_count(nft_node, given):
     assert write(nft_node, **given(SHOP))["changed"]
 
 
+@pytest.mark.slow
 def test_each_family_can_have_its_own_task(nft_node, given):
     write(nft_node, families=["ipv4"], **given(ALL, "inline"))
     write(nft_node, families=["ipv6"], **given([service(clusterIP="fd00:96::50")], "inline"))
 
 
+@pytest.mark.slow
 def test_a_cluster_without_these_services_is_parsed_once(nft_node, given, monkeypatch):
     monkeypatch.setattr(vanished_services, "parse_json", None)
     write(nft_node, remember=True, **given(SHOP))
     assert write(nft_node, remember=True, **given([*SHOP, service("more")]))["changed"]
 
 
+@pytest.mark.slow
 def test_removal_and_the_plans_inside_a_review_are_not_checked(nft_node, given):
     write(nft_node, **given(ALL))
     runs = [{"module": "kube_nat_chains", "options": given(SHOP)}]
@@ -150,15 +157,16 @@ def test_removal_and_the_plans_inside_a_review_are_not_checked(nft_node, given):
 @pytest.fixture
 def fleet(nft_node, tmp_path):
     """A node that has all Services, and an export of one namespace."""
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster=str(tmp_path / "cluster.json"),
-                  node_prerequisites=False, node_persistence=False, nodenet_commit_confirm=False)
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_name="node1", node_cluster=str(tmp_path / "cluster.json"),
+                        node_prerequisites=False, node_persistence=False, nodenet_commit_confirm=False)
     write(nft_node, **inline(ALL))
     fleet.write("cluster.json", {"kind": "List", "items": [NODE, *SHOP]})
     return fleet
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", ["apply", "plan", pytest.param("role", marks=pytest.mark.ci), "role --check"])
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "plan", "apply", "role --check"])
 def test_roles_and_playbooks_fail_and_name_their_variable(fleet, way):
     def run(**variables):
         name, *options = way.split()
@@ -171,13 +179,13 @@ def test_roles_and_playbooks_fail_and_name_their_variable(fleet, way):
     assert ("kube-dns" in json.dumps(fleet.saves())) == (way not in ("apply", "role"))
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_audit_reports_the_services(fleet):
     run = fleet.playbook("verify")
     assert "kube-system/kube-dns" in run.flat and "is incomplete" not in run.flat
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_preview_reports_the_deletion_of_the_dns(fleet):
     fleet.write("cluster.json", {"kind": "List", "items": [NODE, *ALL]})
     run = fleet.playbook("plan", nodenet_proposed_deletions=str(fleet.write("deleted.json", DNS[0])))

@@ -130,6 +130,7 @@ exec $REAL "$@"
     assert calico.members(nft_node, "cali40masq-ipam-pools") == ["10.244.0.0/16"]
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_the_jump_of_calico_is_written_and_restored_while_a_neighbour_deletes_rules(agent, shims):
     host = agent.node
@@ -146,7 +147,7 @@ def test_the_jump_of_calico_is_written_and_restored_while_a_neighbour_deletes_ru
     assert foreign == containers[len(shims.log("writes")):] and jump.endswith("-j cali-POSTROUTING")
 
 
-@pytest.mark.both_backends
+@pytest.mark.slow
 def test_a_rollback_succeeds_while_a_neighbour_inserts_rules(agent, shims):
     host, options = agent.node, {"module": service_loop_block, "state_dir": str(agent.folder), **IPV4}
     host.iptables("-A", "FORWARD", *BANNED.format(99).split())

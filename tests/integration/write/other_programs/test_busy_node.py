@@ -57,8 +57,8 @@ def check_that_the_tool_starves(host, mode):
     host.run_inside(lambda: wait_until(starves, "a listing that does not finish"))
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.guarantee(6)
-@pytest.mark.sampled(every=4)
 @MODES
 @pytest.mark.parametrize("where", ["another table", "the same table"])
 def test_a_plan_an_apply_and_an_audit_finish(nft_agent, mode, where):
@@ -77,6 +77,7 @@ def test_a_plan_an_apply_and_an_audit_finish(nft_agent, mode, where):
     assert foreign_part(host.save("ipv4")) == foreign["ipv4"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @MODES
 def test_a_guard_rolls_back(nft_agent, mode):

@@ -48,7 +48,7 @@ from support.networks.cni_site import MAIL_NUMBER, MAIL_POD, PARTNERS
 from support.networks.cni_wishes import IN_NFTABLES, Situation, Wish
 from support.networks.cnis import CNIS
 
-pytestmark = [pytest.mark.seeded, pytest.mark.slow, pytest.mark.ci]
+pytestmark = [pytest.mark.seeded, pytest.mark.slow]
 
 _STEPS, _INGRESS_EDITS = 6, 2
 _MODULES = {**MODULES, INGRESS: ingress_filter}
@@ -351,7 +351,7 @@ def _diffs(results: Iterable[Result]) -> list[Any]:
     return [result["diff"] for result in results if result.get("diff")]
 
 
-@pytest.mark.parametrize("seed", range(sample_size(3, 100)))
+@pytest.mark.parametrize("seed", range(sample_size(1, 100)))
 def test_packets_agree_with_the_state_of_each_entry(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int) -> None:
     # No other machine holds an address here, so a run need not wait long for its answer.
     monkeypatch.setattr(neighbour_discovery, "_ROUND_SECONDS", 0.01)

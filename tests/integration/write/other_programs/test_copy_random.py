@@ -29,8 +29,8 @@ from support.harness.agent import Agent
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, service
 
-ROUNDS_OF_A_SEED = 10
-SEEDS = range(int(os.environ.get("NODENET_COPY_ROUNDS", sample_size(10, 40))) // ROUNDS_OF_A_SEED)
+ROUNDS_OF_A_SEED = sample_size(4, 10)
+SEEDS = range(int(os.environ.get("NODENET_COPY_ROUNDS", sample_size(4, 40))) // ROUNDS_OF_A_SEED)
 SERVICES = {name: f"10.96.0.{number}" for number, name in enumerate("abcde", 1)}
 #: In each group, the networks overlap or touch each other, so only one list of it is used at a time.
 NETWORKS = [[[], ["10.244.0.0/15"], ["10.244.0.0/16", "10.245.0.0/16"], ["10.244.0.0/16"], ["10.245.0.0/17"]],

@@ -13,12 +13,11 @@ from support.fakes.shims import Shims
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.both_backends
-
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5")]}
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.guarantee(2)
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])
 def test_f020_f029_f041_foreign_rules_stay_after_apply_change_and_removal(kube_node: Node, layout: str) -> None:
@@ -30,6 +29,8 @@ def test_f020_f029_f041_foreign_rules_stay_after_apply_change_and_removal(kube_n
         assert {family: foreign_part(dump) for family, dump in kube_node.saves().items()} == before
 
 
+@pytest.mark.slow
+@pytest.mark.both_backends
 def test_f042_removal_covers_all_tables_of_both_families(kube_node: Node) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
     for family in ("ipv4", "ipv6"):
@@ -39,6 +40,8 @@ def test_f042_removal_covers_all_tables_of_both_families(kube_node: Node) -> Non
     assert "KUBE-" not in "".join(kube_node.saves().values())
 
 
+@pytest.mark.slow
+@pytest.mark.both_backends
 def test_f002_foreign_rules_are_never_written_back(kube_node: Node, shims: Shims) -> None:
     """An old iptables-save may omit an unknown match. If written back, the rule would drop all packets."""
     load_foreign(kube_node)
@@ -57,6 +60,7 @@ def test_f002_foreign_rules_are_never_written_back(kube_node: Node, shims: Shims
     assert {family: foreign_part(dump) for family, dump in kube_node.saves().items()} == before
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f008_duplicates_of_our_jump_are_removed(kube_node: Node) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
@@ -70,6 +74,7 @@ def test_f008_duplicates_of_our_jump_are_removed(kube_node: Node) -> None:
     assert kube_node.saves() == clean
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f021_stale_chains_that_use_each_other_are_removed_in_one_run(kube_node: Node) -> None:
     kube_node.load("ipv4", """*nat
@@ -86,6 +91,7 @@ COMMIT
     assert "-OLD" not in kube_node.save("ipv4")
 
 
+@pytest.mark.slow
 def test_f021_a_stale_chain_that_a_foreign_rule_uses_is_emptied_with_a_warning(kube_node: Node) -> None:
     kube_node.load("ipv4", """*nat
 :KUBE-SVC-OLD - [0:0]
@@ -158,6 +164,7 @@ def test_chains_of_the_kubelet_stay_after_removal(kube_node: Node) -> None:
         "KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY", "KUBE-FIREWALL"}
 
 
+@pytest.mark.slow
 def test_foreign_chains_whose_names_begin_with_kube_stay(kube_node):
     rule = "-A KUBE-ROUTER-INPUT -s 192.0.2.99/32 -j ACCEPT"
     for table in ("filter", "nat"):

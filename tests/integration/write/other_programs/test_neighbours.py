@@ -99,6 +99,7 @@ def foreign_jumps(one: Node) -> list[str]:
             and not re.match(r"\s*counter jump", line)]
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NATIVE_JUMPS)
 def test_removal_keeps_only_the_chain_that_a_native_rule_needs(nft_node: Node, name: str) -> None:
@@ -232,6 +233,7 @@ def test_after_a_reboot_the_rules_return_to_their_backend(tmp_path, backend: str
         assert native_rules(rebooted)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("backend", "neighbour"), [("nft", "native"), ("nft", "chains"), ("legacy", "chains")])
 def test_follow_warns_and_goes_on_also_after_a_restart(tmp_path, backend: str, neighbour: str) -> None:

@@ -43,6 +43,7 @@ def test_texts_are_those_of_nft(nft_node, values):
     nft_node.run_inside(compare)
 
 
+@pytest.mark.slow
 def test_a_run_without_changes_does_not_list_the_policies(nft_node, shims):
     nft(nft_node, FOREIGN)
     nft(nft_node, "add chain ip calico filter-cali-INPUT")

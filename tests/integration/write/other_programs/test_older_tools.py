@@ -107,8 +107,8 @@ def list_and_change_iptables(node: Node, backend: str, release: str) -> None:
         assert "99" in node.exec(tool(OLDEST, "ipset"), "list", name).partition("Members:")[2]
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.guarantee(7)
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("dataplane", "release"), [
     ("nftables", NEWER), ("nftables", NEWEST), ("nft", NEWEST), ("legacy", NEWEST), ("nft", NEWER), ("legacy", NEWER)])
 def test_the_oldest_tools_list_and_change_what_the_newest_have_written(nft_node: Node, dataplane: str,
@@ -127,6 +127,7 @@ def test_the_oldest_tools_list_and_change_what_the_newest_have_written(nft_node:
     list_and_change_nftables(nft_node, OLDEST, "calico")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", ["1.33", NEWEST_LAYOUT])
 def test_each_change_leaves_what_the_old_nft_would_write(nft_node: Node, layout: str) -> None:
@@ -196,6 +197,7 @@ def test_no_connection_fails_during_a_repair(nft_node: Node) -> None:
     assert bad == 0, reasons
 
 
+@pytest.mark.slow
 @BOTH
 def test_an_audit_warns_and_reports_no_drift(nft_node: Node, task: dict[str, Any]) -> None:
     write(nft_node, **task)
@@ -211,7 +213,8 @@ def test_an_audit_warns_and_reports_no_drift(nft_node: Node, task: dict[str, Any
     assert [warning for warning in result["warnings"] if "The next run repairs them" in warning]
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("is_running", "has_chains", "takeover", "is_repaired", "advice"), [
     (True, True, False, False, ""), (True, True, True, False, ""), (True, False, False, False, "takeover: true"),
     (True, False, True, True, ""), (False, True, False, False, "Unless Felix"), (False, True, True, True, "")])
@@ -274,9 +277,9 @@ def without_namespaces(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(module, "run_in_new_network", refuse)
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.usefixtures("without_namespaces")
-@pytest.mark.sampled(every=2)
 def test_without_a_safe_form_nothing_is_written(nft_node: Node, task: dict[str, Any]) -> None:
     plan = nft_node.module(check=True, environment=environment(NEWER), **task)
     assert [warning for warning in plan["warnings"] if "would fail before it writes" in warning]

@@ -17,6 +17,7 @@ SETUID = ["setpriv", "--ruid=65534"]
 CODE = "import time; print(flush=True); time.sleep(600)"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("through", "is_its_file", "counts"), [
     ([], False, True),
     ([*NOBODY, "--inh-caps=+net_admin", "--ambient-caps=+net_admin"], False, True),

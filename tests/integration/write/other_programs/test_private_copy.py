@@ -96,7 +96,7 @@ def test_the_tables_of_kube_proxy_felix_and_a_firewall_are_listed_alike(nft_node
     assert copied(nft_node, argv, [Scope("inet", "site", ["input"])]) == listing(nft_node.exec(*argv))
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("content", [
     "chain c { tcp flags syn tcp option maxseg size set rt mtu; tcp option maxseg size set 1400; }",
     "chain c { reset tcp option sack-perm; }",
@@ -145,6 +145,7 @@ def test_an_ipset_that_is_destroyed_during_a_read_gives_no_error_and_no_wrong_na
     assert not calico.rules(nft_node, "filter")
 
 
+@pytest.mark.slow
 def test_what_changes_during_a_read_is_read_again(nft_node, monkeypatch):
     nft_node.exec("nft", "add table ip site; add chain ip site a; add chain ip site z; add rule ip site a jump z")
     read_chain, changed = TableReader._with_rules, []
@@ -187,7 +188,6 @@ def write_while(host, monkeypatch, change, text):
     return inside(host, write)
 
 
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("change", "error", "expected"), [
     ("add rule ip filter INPUT counter drop", None, ["-s 192.0.2.1/32", "-s 192.0.2.2/32", "-j DROP", "-j RETURN"]),
     ("delete rule ip filter INPUT handle 2", None, ["-s 192.0.2.1/32", "-j RETURN"]),
@@ -203,6 +203,7 @@ def test_a_write_is_refused_only_if_a_change_of_its_chain_outdates_it(nft_node, 
     assert calico.rules(nft_node, "filter") == [f"-A INPUT {rule}" for rule in expected]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("script", "change"), [
     ("delete table ip site\n", "add set ip site foreign { type ipv4_addr; }"),
     ("flush chain ip site c\ndelete chain ip site c\n", "add rule ip site c drop comment foreign"),
@@ -213,7 +214,6 @@ def test_a_write_does_not_delete_what_is_added_while_the_tool_runs(nft_node, mon
     assert "foreign" in nft_node.exec("nft", "list", "ruleset")
 
 
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("extra", "subject"), [
     ("add chain ip calico extra", "chain extra"), ("add set ip calico extra { type ipv4_addr; }", "set extra"),
     ("add counter ip calico extra", "object extra"), ("delete table ip calico", "table calico"),
@@ -245,10 +245,10 @@ def content(host):
                                                     host.exec("nft", "--stateless", "list", "ruleset")))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize("seed", range(1, 1 + sample_size(1, 3)))
 @pytest.mark.slow
-@pytest.mark.seeded
 def test_the_modules_write_the_same_through_copies(mode, seed):
     chance = random.Random(seed)
     runs = [{"node_name": "node1", "mode": mode, **random_cluster(chance)} for _run in range(3)]

@@ -52,6 +52,7 @@ def test_the_configuration_of_kube_proxy_is_read_in_each_form(nft_node, tmp_path
     assert PROXY["clusterCIDR"] in nft_node.save("ipv4")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("others", "cidr"), [
     ([], "10.66.0.0/16"), ([{**PROXY, "clusterCIDR": ""}], "10.66.0.0/16"), ([PROXY], "10.77.0.0/16"),
     ([config_map("config.conf")], "10.77.0.0/16")])
@@ -142,6 +143,7 @@ def test_a_saved_firewall_is_named_until_it_is_cured(nft_node, tmp_path):
         assert "2379" in booted.save("ipv4")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
 def test_only_flows_that_lack_their_masquerading_are_deleted(nft_node, dataplane):
     def add(port, source, destination, *options):

@@ -77,6 +77,7 @@ def site(tmp_path, monkeypatch):
         yield Site(stack, tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("command", "link", "count"), [
     (AS_ROOT, VETH, 1), (AS_ROOT, MACVLAN, 1), (AS_ROOT, "", 0), (AS_USER, VETH, 0)],
     ids=["veth", "macvlan", "no link", "of a user"])
@@ -90,6 +91,7 @@ def test_a_pod_with_its_own_users_counts_if_the_runtime_has_mounted_it(site):
     site.assert_pods(1)
 
 
+@pytest.mark.slow
 def test_the_cgroup_of_a_user_names_no_pod(site, monkeypatch):
     # A container of the tests can have mounted the cgroups in another place.
     mount = next(line.split()[1] for line in Path("/proc/mounts").read_text().splitlines() if " cgroup2 " in line)
@@ -98,11 +100,13 @@ def test_the_cgroup_of_a_user_names_no_pod(site, monkeypatch):
     site.assert_pods(0)
 
 
+@pytest.mark.slow
 def test_a_cgroup_inside_another_pod_names_no_pod(site):
     site.start(AS_ROOT, VETH, ("kubepods", f"pod{uuid.uuid4()}", "pod{}"))
     site.assert_pods(0)
 
 
+@pytest.mark.slow
 def test_the_logs_give_no_second_namespace_the_name_of_a_cached_pod(site):
     path = site.mount(site.start(AS_ROOT, VETH))
     (site.folder / "result").write_text(json.dumps({

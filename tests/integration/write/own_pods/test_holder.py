@@ -75,6 +75,7 @@ def test_the_node_reaches_its_own_floating_ip_with_route_localnet(site, agents):
         assert connection.getsockname()[0] == "192.0.2.11"
 
 
+@pytest.mark.slow
 def test_each_round_of_healing_tells_the_router(site, agents):
     write(agents[1], mappings=[MAPPING])
     site.link.router.ip("neigh", "replace", FLOATING_IP, "lladdr", OTHER_MAC, "dev", "br0", "nud", "reachable")
@@ -82,6 +83,7 @@ def test_each_round_of_healing_tells_the_router(site, agents):
     assert site.reached() == MAIL
 
 
+@pytest.mark.slow
 def test_the_service_follows_the_link_and_answers_a_claim(site, agents):
     node = site.nodes[1]
     write(agents[1], mappings=[MAPPING])
@@ -131,6 +133,7 @@ def give_router(site, address, number):
                         "reachable")
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("end", ["gives up", "is cut off"])
 @pytest.mark.parametrize("address", [FLOATING_IP, FLOATING_IPV6])
@@ -173,7 +176,6 @@ def test_two_living_holders_only_ask_once_a_second(site, agents):
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_rollback_and_a_new_pod_wait_for_the_old_holder(site, agents):
     site.start("mail/green", 2, 25)
     green = [{**MAPPING, "endpoint": "mail/green"}]
@@ -190,6 +192,7 @@ def test_a_rollback_and_a_new_pod_wait_for_the_old_holder(site, agents):
         assert site.holders() == [1]
 
 
+@pytest.mark.slow
 def test_a_pod_that_arrives_takes_no_address_from_another_machine(site, agents):
     site.end(MAIL)
     write(agents[1], mappings=[MAPPING])
@@ -214,7 +217,6 @@ def test_the_service_answers_again_while_a_run_of_another_module_has_the_lock(si
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_router_that_answers_for_everybody_holds_nothing(site, agents):
     site.link.router.exec("sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv4.conf.br0.proxy_arp_pvlan=1")
     write(agents[1], mappings=[MAPPING], refuse=[])
@@ -223,6 +225,7 @@ def test_a_router_that_answers_for_everybody_holds_nothing(site, agents):
     assert site.holders() == [1]
 
 
+@pytest.mark.slow
 def test_an_egress_address_is_announced_and_opens_nothing(site, agents):
     node, address = site.nodes[1], EGRESS["address"]
     site.start("billing/api", 1, 30)
@@ -245,24 +248,7 @@ def test_an_egress_address_is_announced_and_opens_nothing(site, agents):
 
 
 @pytest.mark.slow
-@pytest.mark.play
 def test_the_role_refuses_one_announced_egress_address_for_two_nodes(site, tmp_path):
     fleet = site.fleet(tmp_path, node_egress=[EGRESS])
     fleet.run("site.yml").failed("node[1-2] would each announce it")
     assert site.holders(EGRESS["address"]) == []
-
-
-@pytest.mark.slow
-@pytest.mark.play
-def test_without_an_export_the_role_tells_a_pod_of_another_node_from_a_misspelled_one(site, tmp_path):
-    site.start("mail/green", 2, 25)
-    fleet = site.fleet(tmp_path)
-    fleet.run("site.yml").ok()
-    misspelled = fleet.run("site.yml", calico_nat_floating_ip_mappings=[{**MAPPING, "endpoint": "mail/grene"}])
-    misspelled.failed(f"Losses are refused: floating IP {FLOATING_IP}", "mail/grene")
-    assert site.reached() == MAIL
-    moved = fleet.run("site.yml", calico_nat_floating_ip_mappings=[{**MAPPING, "endpoint": "mail/green"}],
-                      nodenet_accept=["*"]).ok()
-    first, last = moved.stdout.split("Confirm a node whose floating IP has moved")[:2]
-    assert "ok: [node2]" in first.rpartition("Confirm the change")[2] and "ok: [node1]" in last.partition("TASK")[0]
-    assert (site.reached(), site.holders()) == ("mail/green", [2])

@@ -5,16 +5,13 @@
 
 from __future__ import annotations
 
-import os
-import signal
-import subprocess
-import time
-
 import pytest
+from ansible_collections.metal.nodenet.plugins.modules import commit_guard
+from support.drivers.role import KILLED
 from support.harness.waiting import wait_until
 from support.networks.own_pods import own_pods
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 
 FIRST, SECOND = "192.0.2.25", "192.0.2.26"
 
@@ -23,25 +20,20 @@ def lead_to(site, folder, first, second):
     """Return the fleet in which the two addresses lead to the pods of these nodes."""
     mappings = [{"external": address, "endpoint": f"mail/on-{number}", "announce": True}
                 for address, number in ((FIRST, first), (SECOND, second))]
-    return site.fleet(folder, calico_nat_floating_ip_mappings=mappings, node_egress=[], ansible_pipelining=True,
+    return site.fleet(folder, calico_nat_floating_ip_mappings=mappings, node_egress=[],
                       node_probe_expectations=False, nodenet_dir=str(folder / "reports"))
 
 
 def kill_after_first_confirmation(fleet):
-    """Write with one fork, so that the nodes confirm one by one. Return when the other guards have expired."""
+    """Write, and then let the other guards roll back."""
     def armed():
-        return sum((fleet.state_dir(host) / "guard/snapshot.json").exists() for host in fleet.nodes)
+        return [host for host in fleet.nodes if (fleet.state_dir(host) / "guard/snapshot.json").exists()]
 
-    command = ["ansible-playbook", "-i", "inventory.yml", "site.yml", "--forks=1", "-e",
-               "nodenet_commit_confirm_timeout=40"]
-    with subprocess.Popen(command, cwd=fleet.folder, stdin=subprocess.DEVNULL, start_new_session=True) as controller:
-        for are_all_armed in (False, True):
-            while (armed() == len(fleet.nodes)) == are_all_armed:
-                assert controller.poll() is None
-                time.sleep(0.005)
-        os.killpg(controller.pid, signal.SIGKILL)
-    assert armed() == len(fleet.nodes) - 1
-    wait_until(lambda: not armed(), "the guards have expired", 90)
+    fleet.run("site.yml", after=lambda execution: KILLED if execution.guard == "confirmed" else None)
+    assert len(armed()) == len(fleet.nodes) - 1
+    for host in armed():
+        fleet.nodes[host].module(module=commit_guard, state="rolled_back", state_dir=str(fleet.state_dir(host)))
+    assert not armed()
 
 
 def start(site, folder):

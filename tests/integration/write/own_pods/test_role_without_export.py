@@ -12,7 +12,7 @@ import pytest
 from support.harness.waiting import wait_until
 from support.networks.own_pods import ENTRIES, FLOATING_IP, MAPPING, PORT, ROUTER, own_pods
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 MAIL = "mail/smtp-0"
 
 
@@ -27,7 +27,6 @@ def followers(site):
     return [len(node.pod_followers()) for node in site.nodes.values()]
 
 
-@pytest.mark.ci
 def test_pods_come_and_go_without_a_run_and_are_no_change(site, tmp_path):
     fleet = site.fleet(tmp_path)
     review = fleet.run("site.yml", "--check").ok().flat
@@ -86,9 +85,11 @@ def test_a_floating_ip_moves_to_a_pod_of_another_node_but_not_to_a_misspelled_on
     site.start("mail/smtp-1", 2, 25)
     fleet = site.fleet(tmp_path)
     run(MAIL).ok()
-    run("mail/smpt-1").failed(f"nodenet_accept={FLOATING_IP}@", "A pod with a similar name is mail/smtp-1")
+    run("mail/smpt-1").failed(f"Losses are refused: floating IP {FLOATING_IP}", f"nodenet_accept={FLOATING_IP}@",
+                              "mail/smpt-1", "A pod with a similar name is mail/smtp-1")
     assert site.reached() == MAIL
-    run("mail/smtp-1").ok()
+    moved = run("mail/smtp-1").ok()
+    assert [execution.host for execution in moved.executions if execution.guard == "confirmed"] == ["node2", "node1"]
     assert (site.reached(), site.holders(), site.source_of(MAIL)) == ("mail/smtp-1", [2], "192.0.2.11")
 
 

@@ -82,6 +82,7 @@ def test_entries_follow_their_pods_while_a_run_writes_another_module(site, agent
         assert site.source_of("billing/invoice-a") == BILLING["address"]
 
 
+@pytest.mark.slow
 def test_a_new_pod_needs_no_listing_of_the_allowed_networks(site, agent, tmp_path):
     write(agent, ingress_filter, entries=[CLOSED])
     write(agent, egress_nat, entries=[BILLING])
@@ -97,6 +98,7 @@ def test_a_new_pod_needs_no_listing_of_the_allowed_networks(site, agent, tmp_pat
         assert "198.51.100." not in str(shims.log("out"))
 
 
+@pytest.mark.slow
 def test_a_record_that_cannot_be_written_hides_no_stale_rule(site, agent):
     write(agent, egress_nat, entries=[BILLING])
     script = 'mount -t tmpfs -o size=64k,mode=700 none /run/nodenet && exec "$@"'
@@ -114,6 +116,7 @@ def test_a_record_that_cannot_be_written_hides_no_stale_rule(site, agent):
         site.wait_for_source("hr/payroll", "192.0.2.11")
 
 
+@pytest.mark.slow
 def test_the_service_keeps_stored_entries_that_name_no_pod(site, agent):
     agent.install()
     write(agent, floating_ip, mappings=[{"external": "192.0.2.31", "internal": "10.244.1.25", "ports": [PORT]}])

@@ -12,8 +12,8 @@ import sys
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
+from support.drivers.own_tasks import drive_plays
 from support.harness.agent import Agent
-from support.harness.playbooks import run_plays
 from support.harness.waiting import wait_until
 from support.networks.own_pods import FLOATING_IP, MAPPING, own_pods
 
@@ -56,6 +56,7 @@ def test_healing_follows_the_pods_without_the_service(site, agent):
     assert site.reached() == MAIL
 
 
+@pytest.mark.slow
 def test_the_service_follows_the_pods_while_a_guard_is_armed(site, agent):
     agent.armed()
     with subprocess.Popen(agent.command("follow", "--pods")) as service:
@@ -71,6 +72,7 @@ def test_the_service_follows_the_pods_while_a_guard_is_armed(site, agent):
             service.terminate()
 
 
+@pytest.mark.slow
 def test_a_missing_service_is_a_change_that_a_write_makes(site, agent):
     agent.install()
     options = {"module": floating_ip, "mappings": [MAPPING], **agent.options}
@@ -79,17 +81,18 @@ def test_a_missing_service_is_a_change_that_a_write_makes(site, agent):
     assert not agent.node.module(check=True, **options)["changed"]
 
 
+@pytest.mark.slow
 def test_healing_starts_a_service_that_is_gone(agent):
     agent.install()
     assert "was started" in agent.ok("heal") and len(agent.node.pod_followers()) == 1
 
 
+@pytest.mark.slow
 def test_the_agent_stays_while_entries_name_pods(agent):
     assert "name pods" in agent.install(state="absent")["msg"] and agent.folder.exists()
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_stranger_gets_nothing_after_a_reboot(site, agent):
     replace_mail_by_stranger(site)
     agent.node.exec("sh", "-c", "nft flush ruleset; ip neigh flush proxy")
@@ -100,14 +103,12 @@ def test_a_stranger_gets_nothing_after_a_reboot(site, agent):
 
 
 @pytest.mark.slow
-@pytest.mark.play
-@pytest.mark.ci
 def test_a_task_starts_the_service_and_the_last_entry_ends_it(site, tmp_path):
     node = site.nodes[1]
 
     def play(mappings, *options, **more):
         tasks = [{"metal.nodenet.floating_ip": {"mappings": mappings, **more}}]
-        return run_plays(tmp_path, [{"hosts": "nodes", "tasks": tasks}], {"node1": node}, *options).ok()
+        return drive_plays(tmp_path, [{"hosts": "nodes", "tasks": tasks}], {"node1": node}, *options).ok()
 
     assert play([MAPPING], "--check").changed() and node.pod_followers() == []
     play([MAPPING], exclusive=False)
@@ -121,6 +122,7 @@ def test_a_task_starts_the_service_and_the_last_entry_ends_it(site, tmp_path):
     wait_until(lambda: not node.pod_followers(), "the service has ended", 30)
 
 
+@pytest.mark.slow
 def test_a_floating_ip_names_one_pod(site):
     result = site.nodes[1].module(module=floating_ip, mappings=[{**MAPPING, "endpoint": "mail/smtp-*"}])
     assert "mail/smtp-*" in result["msg"] and site.holders() == []
@@ -135,6 +137,7 @@ print([(pod.name, *pod.addresses) for pod in local.PodReader().read() if pod.nam
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("uid", "cgroup"), [
     ("0f3c7a52_9d1e_4b6a_8c21_5e7d9a3b1c40", "0::/kubepods.slice/kubepods-pod{}.slice/a"),
     ("5d41402abc4b2a76b9719d911017c592", "4:memory:/kubepods/besteffort/pod{}/a")], ids=["cgroup v2", "static pod"])
@@ -152,6 +155,7 @@ def test_the_folder_of_the_logs_names_a_pod_without_the_cache(site, tmp_path, ui
     assert pods.strip() == str([(MAIL, "10.244.1.25")])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keys", [{}, {"ports": [25]}], ids=["all ports", "one port"])
 def test_the_rule_that_the_cni_appends_for_a_new_pod_is_no_change(site, keys):
     node, options = site.nodes[1], {"module": floating_ip, "mappings": [{**MAPPING, **keys}]}

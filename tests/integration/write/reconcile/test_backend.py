@@ -12,8 +12,6 @@ from support.fakes.shims import Shims
 from support.harness.node import LOCK, Node
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5")]}
 CHAIN = "*nat\n:{} - [0:0]\nCOMMIT\n"
 
@@ -30,6 +28,8 @@ def test_f004_a_message_of_iptables_save_becomes_a_warning(nft_node: Node, shims
     assert not nft_node.module(**CLUSTER, environment=shims.environment)["changed"]
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.both_backends
 @pytest.mark.parametrize("chain", ["KUBE-IPTABLES-HINT", "KUBE-SERVICES", "cali-PREROUTING"])
 def test_f005_the_backend_with_kubernetes_or_calico_chains_is_used(kube_node: Node, chain: str) -> None:
     kube_node.load("ipv4", CHAIN.format(chain))
@@ -40,6 +40,7 @@ def test_f005_the_backend_with_kubernetes_or_calico_chains_is_used(kube_node: No
         assert "KUBE-" not in kube_node.exec(f"{tool}-{other}-save")
 
 
+@pytest.mark.slow
 def test_f005_chains_in_both_backends_are_an_error_that_names_them(nft_node: Node) -> None:
     nft_node.load("ipv4", CHAIN.format("KUBE-SERVICES"))
     nft_node.exec("iptables-legacy-restore", *LOCK, "--noflush", text=CHAIN.format("KUBE-NODEPORTS"))
@@ -68,6 +69,7 @@ def test_removal_covers_both_backends(nft_node: Node) -> None:
     assert "KUBE-" not in nft_node.save("ipv4") + nft_node.exec("iptables-legacy-save")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("restore", ["exit 0", "echo 'no can do' >&2; exit 1"])
 def test_a_table_that_cannot_be_read_is_an_error(nft_node: Node, shims: Shims, restore: str) -> None:
     nft_node.exec("nft", "add table ip nat; add chain ip nat PREROUTING { type nat hook prerouting priority -100; }; "
@@ -89,6 +91,7 @@ def test_a_failed_read_is_an_error(nft_node: Node, shims: Shims) -> None:
     assert nft_node.saves() == before
 
 
+@pytest.mark.slow
 def test_incomplete_output_is_an_error(nft_node: Node, shims: Shims) -> None:
     nft_node.four_ways(**CLUSTER)
     shims.add("iptables-save", '[ "$1" = --version ] && exec "$REAL" --version; "$REAL" "$@" | head -n 20')
@@ -97,6 +100,7 @@ def test_incomplete_output_is_an_error(nft_node: Node, shims: Shims) -> None:
     assert "the output of iptables-save is incomplete" in result["msg"]
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f006_random_fully_is_used_only_if_the_tool_supports_it(kube_node: Node, shims: Shims) -> None:
     for name in (["ip6tables-save"] if kube_node.backend == "nft" else []) + [f"ip6tables-{kube_node.backend}-save"]:
@@ -115,6 +119,8 @@ def test_f006_random_fully_is_used_only_if_the_tool_supports_it(kube_node: Node,
     assert not again["changed"]
 
 
+@pytest.mark.slow
+@pytest.mark.both_backends
 def test_f009_f034_f036_restore_waits_for_the_xtables_lock(kube_node: Node, shims: Shims) -> None:
     names = [name for base in ("iptables", "ip6tables") for name in (base, f"{base}-{kube_node.backend}")]
     for name in names:
@@ -125,6 +131,8 @@ def test_f009_f034_f036_restore_waits_for_the_xtables_lock(kube_node: Node, shim
     assert shims.log("words") == ["-w 7 --noflush"] * 2
 
 
+@pytest.mark.slow
+@pytest.mark.both_backends
 def test_f037_check_mode_runs_no_tool_that_writes(kube_node: Node, shims: Shims) -> None:
     for base in ("iptables", "ip6tables"):
         for name in (base, f"{base}-nft", f"{base}-legacy"):
@@ -139,6 +147,7 @@ def test_f037_check_mode_runs_no_tool_that_writes(kube_node: Node, shims: Shims)
     assert shims.log("wrote") == []
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_rules_are_read_once_and_again_after_a_large_change(kube_node: Node, shims: Shims) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
@@ -153,6 +162,7 @@ def test_rules_are_read_once_and_again_after_a_large_change(kube_node: Node, shi
     assert len(reads) == 6
 
 
+@pytest.mark.slow
 def test_a_node_without_ip6tables_gets_ipv4_rules_only(nft_node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     real = backend.find_tool
     monkeypatch.setattr(backend, "find_tool", lambda name: None if name.startswith("ip6") else real(name))
@@ -176,6 +186,7 @@ def test_a_node_with_disabled_ipv6_gets_no_ipv6_rules_but_old_ones_are_removed(n
     assert "KUBE-" not in nft_node.save("ipv6")
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f026_check_mode_does_not_use_the_test_option_of_restore(kube_node: Node, shims: Shims) -> None:
     """``iptables-nft-restore --test`` accepts a jump to a missing chain."""
@@ -191,6 +202,8 @@ def test_f026_check_mode_does_not_use_the_test_option_of_restore(kube_node: Node
     assert shims.log("words") == ["-w 10 --noflush"]
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("hidden", [False, True], ids=["with iptables", "without iptables"])
 def test_a_small_change_is_verified_with_or_without_the_iptables_command(
@@ -213,6 +226,7 @@ def test_a_small_change_is_verified_with_or_without_the_iptables_command(
     assert not kube_node.module(**one_less)["changed"]
 
 
+@pytest.mark.slow
 def test_chains_that_a_kubelet_has_left_in_the_other_backend_only_give_a_warning(nft_node: Node) -> None:
     for name in ("legacy", "nft"):
         load_kubelet(nft_node, name)

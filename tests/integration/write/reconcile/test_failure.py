@@ -20,8 +20,6 @@ from support.fakes.shims import Shims
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, port_chain, service
 
-pytestmark = pytest.mark.both_backends
-
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 LARGER = {"services": [service(), service(name="new", clusterIP="10.96.0.11"),
                        service(name="idle", clusterIP="10.96.0.12")],
@@ -41,6 +39,8 @@ def with_bad_rule(monkeypatch: pytest.MonkeyPatch, table: str, rule: str, family
     monkeypatch.setattr(mode, "desired_state", faulty)
 
 
+@pytest.mark.seeded(cases=4)
+@pytest.mark.both_backends
 @pytest.mark.guarantee(3)
 @pytest.mark.parametrize("start", ["empty", "filled"])
 @pytest.mark.parametrize(("table", "rule"), [
@@ -72,6 +72,7 @@ def test_f024_f025_a_refused_table_undoes_the_tables_before_it(
     assert [line for line in kube_node.save("ipv4").splitlines() if "KUBE-" in line] == ours
 
 
+@pytest.mark.both_backends
 def test_a_failure_in_ipv6_undoes_ipv4(kube_node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
     before = kube_node.saves()
@@ -132,6 +133,7 @@ exec "$REAL" "$@" """)
     return svc
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_f022_a_run_plans_again_if_a_chain_disappeared_before_it_wrote(kube_node: Node, shims: Shims) -> None:
     """The update jumps to the chain of the old service, and does not write it, because it existed."""
@@ -154,6 +156,7 @@ def test_with_expect_plan_a_run_does_not_plan_again(kube_node: Node, shims: Shim
     assert port_chain("SVC", "default/new:http") not in kube_node.save("ipv4")
 
 
+@pytest.mark.both_backends
 def test_a_run_is_undone_if_the_verification_fails(kube_node: Node, shims: Shims) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
     before = kube_node.saves()
@@ -170,6 +173,7 @@ printf '*nat\\n:{port_chain("SVC", "default/new:http")} - [0:0]\\nCOMMIT\\n' | "
     assert kube_node.saves() == before
 
 
+@pytest.mark.slow
 def test_a_run_is_undone_after_a_bug_in_this_program(kube_node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
     before = kube_node.saves()
@@ -197,6 +201,7 @@ def test_verify_false_skips_the_verification(kube_node: Node, shims: Shims) -> N
     assert not kube_node.module(**arguments, environment=shims.environment, verify=False).get("failed")
 
 
+@pytest.mark.slow
 def test_a_failed_undo_names_what_is_still_changed(kube_node: Node, shims: Shims,
                                                    monkeypatch: pytest.MonkeyPatch) -> None:
     kube_node.four_ways(**CLUSTER, backend=kube_node.backend)
@@ -273,10 +278,12 @@ def test_a_run_beside_kube_proxy_needs_takeover(kube_proxy: Node) -> None:
     assert kube_proxy.module(state="absent", takeover=True)["changed"]
 
 
+@pytest.mark.slow
 def test_a_kube_proxy_in_another_network_namespace_does_not_matter(kube_proxy: Node, kube_node: Node) -> None:
     assert kube_node.module(**CLUSTER, backend=kube_node.backend)["changed"]
 
 
+@pytest.mark.slow
 def test_kube_proxy_in_ipvs_mode_is_found_by_its_interface(nft_node: Node) -> None:
     nft_node.add_interface("kube-ipvs0", [])
     assert "IPVS mode is or was in use on this node (interface kube-ipvs0)" in nft_node.module(**CLUSTER)["msg"]

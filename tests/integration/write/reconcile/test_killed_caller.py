@@ -27,6 +27,7 @@ TOOLS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_pipe", [True, False], ids=["pipe", "file"])
 @pytest.mark.parametrize("tool", TOOLS)
 def test_a_tool_gets_all_of_its_input_and_survives_a_warning(nft_node: Node, shims: Shims, tool: str, has_pipe: bool,

@@ -47,7 +47,6 @@ def rules(host):
     return host.save("ipv4") + host.exec("nft", "list", "ruleset")
 
 
-@pytest.mark.sampled(every=2)
 @MODES
 @CHECKS
 def test_a_change_that_was_not_checked_is_not_written(nft_node, monkeypatch, mode, option):
@@ -58,7 +57,7 @@ def test_a_change_that_was_not_checked_is_not_written(nft_node, monkeypatch, mod
     assert "10.244.1.6" not in rules(nft_node)
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @MODES
 @pytest.mark.parametrize("before_the_end", [lambda _write: None, lambda write: write()], ids=["unwritten", "written"])
 def test_the_rest_of_the_checked_plan_is_written(nft_node, monkeypatch, mode, before_the_end):

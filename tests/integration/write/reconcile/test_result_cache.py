@@ -17,8 +17,6 @@ from support.fakes.shims import Shims
 from support.harness.node import Node, node
 from support.samples.builders import endpoint_slice, service
 
-pytestmark = pytest.mark.sampled(every=4)
-
 #: The source ranges are all IPv6, which gives a warning.
 CLUSTER: dict[str, Any] = {
     "services": [service(), service(name="lb", clusterIP="10.96.0.20", type="LoadBalancer",
@@ -56,6 +54,7 @@ def is_cached(result: dict[str, Any]) -> bool:
     return "render" not in result["timings"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.both_backends
 @pytest.mark.parametrize("check", [True, False])
@@ -86,6 +85,7 @@ def _address(node: Node) -> None:
     node.add_interface("eth9", ["192.0.2.77/24"])
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.both_backends
 @pytest.mark.parametrize(("happens", "changed"), [(_flush, True), (_foreign, False), (_address, False)])
 def test_changes_on_the_node_invalidate_the_cache(kube_node: Node, folder: str, happens: Callable[[Node], None],

@@ -67,6 +67,7 @@ def test_an_empty_node_and_an_empty_chain_are_no_error(kube_node: Node) -> None:
     kube_node.run_inside(check)
 
 
+@pytest.mark.slow
 def test_ipset_and_nft_must_print_what_the_kernel_has(nft_node: Node, shims: Shims) -> None:
     silence(shims)
     nft_node.exec("ipset", "create", "pools", "hash:net")
@@ -76,6 +77,7 @@ def test_ipset_and_nft_must_print_what_the_kernel_has(nft_node: Node, shims: Shi
                   lambda: nft.list_table("ip", "test"), lambda: nft.list_table("ip", "test", "first"))
 
 
+@pytest.mark.slow
 def test_a_version_and_the_state_of_a_unit_must_be_printed(nft_node: Node, shims: Shims,
                                                            monkeypatch: pytest.MonkeyPatch) -> None:
     silence(shims, MUTE)
@@ -85,6 +87,7 @@ def test_a_version_and_the_state_of_a_unit_must_be_printed(nft_node: Node, shims
     assert_silent(nft_node, lambda: find_tools("ipv4", 10), lambda: units.stop("nodenet-heal.timer"))
 
 
+@pytest.mark.slow
 def test_a_large_table_is_read_after_it_is_restored(nft_node: Node, shims: Shims,
                                                     monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(apply, "_LARGE", 0)
@@ -97,6 +100,7 @@ def test_a_large_table_is_read_after_it_is_restored(nft_node: Node, shims: Shims
     assert shims.log("calls") == ["list", "-f", "list"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_the_guard_of_a_first_write_stays_armed_until_the_rules_are_gone(nft_agent: Agent, shims: Shims,
                                                                          mode: str) -> None:

@@ -9,11 +9,13 @@ import re
 
 import pytest
 import yaml
-from support.harness.fleet import TOP, Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import TOP, cluster
+from support.harness.playbooks import run_playbook
 from support.networks.pod_network import PodNetwork
 from support.packets.traffic import REFUSED, Reply, replying_server, request, run_server
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 _BLOCKS = re.findall(r"```yaml\n(- .*?)```", (TOP / "docs/guide/modules.md").read_text(encoding="utf-8"), re.DOTALL)
 FROM_FILE, INLINE, SINGLE = (yaml.safe_load(block)[0] for block in _BLOCKS)
@@ -36,17 +38,21 @@ def network(nft_node):
 @pytest.fixture
 def fleet(tmp_path, nft_node):
     """An inventory whose variables keep the roles away from the files of this machine."""
-    fleet = Fleet(tmp_path, {"node1": nft_node}, ansible_become=False, persistence_units="never",
-                  persistence_unit_dir=str(tmp_path), prerequisites_install=False, prerequisites_br_netfilter=False,
-                  prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
-                  prerequisites_modules_file=str(tmp_path / "modules.conf"))
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, ansible_become=False, persistence_units="never",
+                        persistence_unit_dir=str(tmp_path), prerequisites_install=False,
+                        prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
+                        prerequisites_modules_file=str(tmp_path / "modules.conf"))
     fleet.write("cluster.json", cluster(["10.244.1.5"]))
     return fleet
 
 
-def _run(fleet, play, *options):
+def _playbook(fleet, play):
     defaults = {"group/metal.nodenet.nodenet": {"state_dir": "{{ node_state_dir }}"}}
-    return fleet.run(str(fleet.write("rules.yml", [{**play, "module_defaults": defaults}])), *options).ok()
+    return str(fleet.write("rules.yml", [{**play, "module_defaults": defaults}]))
+
+
+def _run(fleet, play, *options):
+    return fleet.run(_playbook(fleet, play), *options).ok()
 
 
 def _check_service_and_masquerading(network, cluster_ip):
@@ -73,10 +79,11 @@ def test_inline_data(fleet, network):
     assert request(network.pod_nodes[0], "tcp", "10.96.0.81", 80) == REFUSED
 
 
+@pytest.mark.play
 def test_a_file_then_the_role_then_removal(fleet, network):
     _run(fleet, FROM_FILE)
     _check_service_and_masquerading(network, "10.96.0.1")
-    _run(fleet, ROLE)
+    run_playbook(fleet.folder, _playbook(fleet, ROLE)).ok()
     _check_service_and_masquerading(network, "10.96.0.1")
     _check_floating_ip(network)
     assert "-A cali-cidr-block -d 10.96.0.0/12" in network.node.save("ipv4")

@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.without_commands import sets_in_kernel
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
-from support.harness.fleet import Fleet
+from support.drivers.role import DrivenFleet
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, service
 
@@ -45,11 +45,12 @@ def missing_packages(result: dict[str, Any]) -> list[str]:
     return [text.split()[5].rstrip(".") for text in result["warnings"] if "lacks the package" in text]
 
 
+@pytest.mark.slow
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize(("arguments", "commands", "packages"), [
     (MASQ, IPTABLES, ["ipset"]), (MASQ, [], ["iptables", "ipset"]), (SERVICES, [], ["iptables"]),
     ({**SERVICES, "mode": "nftables"}, [], ["nftables"]), ({**MASQ, "dataplane": "nftables"}, [], ["nftables"])])
-@pytest.mark.sampled(every=5)
 def test_check_mode_shows_what_it_will_show_with_the_commands(
         nft_node: Node, tmp_path: Path, arguments: dict[str, Any], commands: list[str], packages: list[str],
         remember: bool) -> None:
@@ -82,6 +83,7 @@ def test_sets_that_exist_are_compared_without_ipset(nft_node: Node, tmp_path: Pa
     assert "losses" in str(run_with(nft_node, tmp_path, IPTABLES, check=True, refuse=["losses"], **fewer)["msg"])
 
 
+@pytest.mark.slow
 def test_the_kernel_tells_the_same_about_sets_as_ipset(nft_node: Node) -> None:
     lines = ["create large hash:ip maxelem 70000", "create six hash:net family inet6", "create ports hash:ip,port",
              "create empty hash:net", "create except hash:net", "add except 10.0.0.0/8 nomatch",
@@ -100,6 +102,7 @@ def test_the_kernel_tells_the_same_about_sets_as_ipset(nft_node: Node) -> None:
     nft_node.run_inside(compare)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "unread"), [({}, "chain KUBE-"), ({"backend": "legacy"}, "of the backend legacy"),
                                                  ({"mode": "nftables"}, "table ip kube-proxy")])
 def test_rules_that_cannot_be_read_are_named(nft_node: Node, tmp_path: Path, options: dict[str, str],
@@ -135,24 +138,23 @@ def write_program(path: Path, text: str) -> str:
 
 
 @pytest.fixture
-def fleet(nft_node: Node, tmp_path: Path) -> Fleet:
+def fleet(nft_node: Node, tmp_path: Path) -> DrivenFleet:
     """One node that has neither iptables, ipset nor nft until a real run installs packages."""
     marker = tmp_path / "fresh"
     marker.touch()
     (tmp_path / "library").mkdir()
     (tmp_path / "library" / "installer.py").write_text(INSTALLER.format(marker=marker))
     python = write_program(tmp_path / "python", PYTHON.format(marker=marker, python=sys.executable))
-    return Fleet(tmp_path, {"node-1": nft_node}, ansible_python_interpreter=python,
-                 ansible_package_use="ansible.legacy.installer", prerequisites_br_netfilter=False,
-                 prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"), persistence_units="never",
-                 kube_nat_services=SERVICES["services"], kube_nat_endpoint_slices=SERVICES["endpoint_slices"],
-                 node_calico_nat=True, calico_nat_masq_pools=POOLS, calico_nat_floating_ip=False,
-                 calico_nat_host_ips=False, calico_nat_service_loop_block=False)
+    return DrivenFleet(tmp_path, {"node-1": nft_node}, ansible_python_interpreter=python,
+                       ansible_package_use="ansible.legacy.installer", prerequisites_br_netfilter=False,
+                       prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"), persistence_units="never",
+                       kube_nat_services=SERVICES["services"], kube_nat_endpoint_slices=SERVICES["endpoint_slices"],
+                       node_calico_nat=True, calico_nat_masq_pools=POOLS, calico_nat_floating_ip=False,
+                       calico_nat_host_ips=False, calico_nat_service_loop_block=False)
 
 
-@pytest.mark.play
-@pytest.mark.ci
-def test_the_role_reviews_a_fresh_node_and_refuses_losses_in_its_first_run(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_the_role_reviews_a_fresh_node_and_refuses_losses_in_its_first_run(fleet: DrivenFleet) -> None:
     review = fleet.role("node", "--check", "--diff").ok().flat
     for text in ("would install ipset, iptables", "KUBE-SERVICES", "cali40masq-ipam-pools"):
         assert text in review
@@ -160,15 +162,15 @@ def test_the_role_reviews_a_fresh_node_and_refuses_losses_in_its_first_run(fleet
     assert "10.244.0.0/16" in fleet.nodes["node-1"].exec("ipset", "save")
 
 
-@pytest.mark.play
-def test_the_plan_of_a_fresh_node_holds_when_it_has_the_commands(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_the_plan_of_a_fresh_node_holds_when_it_has_the_commands(fleet: DrivenFleet) -> None:
     assert "lacks the package ipset" in fleet.playbook("plan").ok().flat
     (fleet.folder / "fresh").unlink()
     fleet.playbook("apply", nodenet_plan=str(next(fleet.folder.rglob("plan.json")))).ok()
     assert "10.244.0.0/16" in fleet.nodes["node-1"].exec("ipset", "save")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_package_lists_are_updated_once_and_not_in_check_mode(nft_node: Node, tmp_path: Path) -> None:
     """The real apt has its own directories, and a dpkg that only records its arguments."""
     if subprocess.run(["/usr/bin/python3", "-c", "import apt"], check=False).returncode:
@@ -191,8 +193,9 @@ def test_package_lists_are_updated_once_and_not_in_check_mode(nft_node: Node, tm
                 "Dir::Bin::dpkg": write_program(apt / "dpkg", f'#!/bin/sh\necho "$@" >> {apt}/calls\n')}
     (apt / "config").write_text("".join(f'{name} "{value}";\n' for name, value in settings.items()))
     python = write_program(apt / "python", f'#!/bin/sh\nAPT_CONFIG={apt}/config exec /usr/bin/python3 "$@"\n')
-    fleet = Fleet(tmp_path, {"node-1": nft_node}, ansible_python_interpreter=python, prerequisites_br_netfilter=False,
-                  prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"), prerequisites_packages=["nodenet-test"])
+    fleet = DrivenFleet(tmp_path, {"node-1": nft_node}, ansible_python_interpreter=python,
+                        prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
+                        prerequisites_packages=["nodenet-test"])
 
     assert "A real run updates the package lists" in fleet.role("prerequisites", "--check").ok().flat
     assert not (apt / "updates").exists()

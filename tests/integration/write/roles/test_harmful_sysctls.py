@@ -8,14 +8,14 @@ from __future__ import annotations
 import socket
 import struct
 import sys
-from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import commit_guard
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import UNREACHABLE, DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.waiting import wait_until
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 FORWARDING = "net.ipv6.conf.all.forwarding"
 LOCALNET = "net.ipv4.conf.all.route_localnet"
@@ -26,9 +26,10 @@ UPLINK = "eth0.7"
 @pytest.fixture
 def fleet(nft_node, tmp_path):
     nft_node.exec("sysctl", "-qw", f"{LOCALNET}=0", f"{FORWARDING}=0")
-    return Fleet(tmp_path, {"node1": nft_node}, node_name="node1", node_persistence=False, prerequisites_install=False,
-                 prerequisites_br_netfilter=False, prerequisites_bridge_nf_call=False, prerequisites_ip_forward=False,
-                 node_families=["ipv4", "ipv6"], prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
+    return DrivenFleet(tmp_path, {"node1": nft_node}, node_name="node1", node_persistence=False,
+                       prerequisites_install=False, prerequisites_br_netfilter=False,
+                       prerequisites_bridge_nf_call=False, prerequisites_ip_forward=False,
+                       node_families=["ipv4", "ipv6"], prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
 
 
 def sysctl(node, name):
@@ -70,7 +71,6 @@ def learn_route(node, name):
     wait_until(lambda: node.run_inside(advertise) or has_route(node, name), f"{name} has the route", 30)
 
 
-@pytest.mark.ci
 def test_a_node_keeps_its_advertised_route_also_after_a_reboot(fleet):
     node = fleet.nodes["node1"]
     for name, accepts in {UPLINK: 1, "by-hand": 2, "quiet": 1, "managed": 0}.items():
@@ -107,6 +107,7 @@ def test_accept_ra_stays_without_ipv6_forwarding(fleet):
     assert (sysctl(node, accept_ra(UPLINK)), has_route(node, UPLINK)) == ("1", True)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("stanza", "is_refused"), [
     ("inet6 dhcp", True), ("inet6 auto\n  accept_ra 1", True), ("inet6 dhcp\n  accept_ra 2", False),
     ("inet dhcp\niface eth1 inet6 dhcp", False)])
@@ -142,9 +143,9 @@ def write_cluster(fleet, configuration):
     return str(fleet.write("cluster.json", objects))
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("configuration", "expected"), [
-    pytest.param("mode: iptables", "1", marks=pytest.mark.ci), ("mode: nftables", "0"),
-    ("iptables:\n  localhostNodePorts: false", "0")])
+    ("mode: iptables", "1"), ("mode: nftables", "0"), ("iptables:\n  localhostNodePorts: false", "0")])
 def test_a_change_window_sets_route_localnet_only_with_the_rule_that_shields_it(fleet, configuration, expected):
     node, path = fleet.nodes["node1"], write_cluster(fleet, configuration)
     fleet.playbook("apply", nodenet_cluster_file=path, nodenet_probes=[
@@ -165,21 +166,14 @@ def test_the_role_node_sets_route_localnet_in_its_first_run(fleet, mode, expecte
 
 
 def test_a_node_that_is_lost_before_route_localnet_is_reported_as_unconfirmed(fleet):
-    node, python = fleet.nodes["node1"], fleet.folder / "python"
-    # Ansible uses a second name of the namespace, which vanishes when the rules are written.
-    alias = Path(f"/run/netns/{node.name}-alias")
-    alias.symlink_to(node.name)
-    python.write_text(f'#!/bin/sh\n{sys.executable} "$@"\ncode=$?\n'
-                      f"iptables-nft-save | grep -q KUBE-SVC- && rm -f {alias}\nexit $code\n")
-    python.chmod(0o755)
+    node = fleet.nodes["node1"]
     try:
         done = fleet.playbook("apply", nodenet_cluster_file=write_cluster(fleet, "mode: iptables"),
-                              ansible_netns_name=alias.name, ansible_python_interpreter=str(python))
+                              before=lambda _execution: UNREACHABLE if "KUBE-SVC-" in node.save("ipv4") else None)
     finally:
-        alias.unlink(missing_ok=True)
         node.module(module=commit_guard, state="rolled_back", state_dir=str(fleet.state_dir("node1")))
     done.failed("1 node: 1 unconfirmed")
-    assert "Confirm the change" in done.flat
+    assert "confirmed" in [execution.guard for execution in done.executions]
     assert sysctl(node, LOCALNET) == "0"
 
 
@@ -195,7 +189,6 @@ def test_the_rollback_of_a_guard_switches_route_localnet_off(fleet):
 
 # ---- IPv6 forwarding ----
 
-@pytest.mark.ci
 def test_only_a_cluster_with_ipv6_gets_ipv6_forwarding(fleet):
     objects = cluster(["10.244.1.5"])
     for expected in "01":

@@ -38,6 +38,7 @@ def test_an_empty_list_of_pools_is_an_error_only_where_it_removes_some(nft_agent
     assert "allow_empty" in agent.node.module(module=calico_masq, pools=[], **agent.options)["msg"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_check", [False, True])
 def test_a_module_without_input_and_entries_is_left_out(nft_agent: Agent, is_check: bool) -> None:
     run(nft_agent, floating_ip, mappings=[], guard=None)
@@ -47,6 +48,7 @@ def test_a_module_without_input_and_entries_is_left_out(nft_agent: Agent, is_che
     assert nft_agent.node.saves() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_rules_without_input_stop_the_role_before_it_writes(nft_agent: Agent, dataplane: str) -> None:
     assert nft_agent.node.module(module=floating_ip, **FLOATING, dataplane=dataplane)["changed"]
@@ -54,6 +56,7 @@ def test_rules_without_input_stop_the_role_before_it_writes(nft_agent: Agent, da
     assert result["failed"] and NO_INPUT in result["msg"]
 
 
+@pytest.mark.slow
 def test_stored_entries_without_input_stop_the_role_after_a_flush(nft_agent: Agent) -> None:
     run(nft_agent, floating_ip, **FLOATING, guard=None)
     nft_agent.node.exec("nft", "flush", "ruleset")
@@ -61,12 +64,14 @@ def test_stored_entries_without_input_stop_the_role_after_a_flush(nft_agent: Age
     assert result["failed"] and NO_INPUT in result["msg"]
 
 
+@pytest.mark.slow
 def test_a_null_stops_the_role(nft_agent: Agent) -> None:
     null = {"blanks": [{"name": "calico_nat_floating_ip_mappings", "path": ["mappings"], "is_null": True}]}
     result = look(nft_agent, calico_masq=MASQ, floating_ip=null)["floating_ip"]
     assert result["failed"] and NO_INPUT in result["msg"]
 
 
+@pytest.mark.slow
 def test_an_export_without_pools_stops_the_role_before_the_services(nft_agent: Agent, tmp_path: Path) -> None:
     (tmp_path / "cluster.json").write_text(json.dumps(service()))
     exported = {"cluster": [str(tmp_path / "cluster.json")], "remote_src": True}

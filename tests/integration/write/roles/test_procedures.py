@@ -6,15 +6,16 @@
 from __future__ import annotations
 
 import pytest
+from support.drivers.role import DrivenFleet
 from support.fakes.kubelet_chains import load_kubelet
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.node import LOCK
 from support.networks.calico_pods import CLIENT, NODE, PORT, serving_pods
 from support.packets.traffic import Reply, request, run_server
 from support.samples.builders import endpoint
 
-pytestmark = [pytest.mark.play, pytest.mark.usefixtures("routing")]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("routing")]
 
 
 @pytest.fixture
@@ -25,7 +26,7 @@ def network(nft_node):
 
 @pytest.fixture
 def fleet(nft_node, tmp_path):
-    fleet = Fleet(
+    fleet = DrivenFleet(
         tmp_path, {"node1": nft_node}, node_cluster="cluster.json", kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]},
         node_name="node1", node_calico_nat=True,
         calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}],

@@ -6,9 +6,10 @@
 from __future__ import annotations
 
 import pytest
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 
-pytestmark = [pytest.mark.play, pytest.mark.usefixtures("routing")]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("routing")]
 
 FLOATING = {"calico_nat_floating_ip_mappings__web": [{"external": "198.51.100.10", "internal": "10.244.1.5"}]}
 
@@ -21,7 +22,7 @@ def play(fleet, role, *options, **parameters):
 
 
 def test_node_takes_the_variables_of_its_roles_and_refuses_bad_values(nft_node, tmp_path):
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json")
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json")
     parameters = dict(
         FLOATING, node_calico_nat=True, kube_nat_detect_local={"cidrs": ["10.244.0.0/17"]}, persistence_units="never",
         kube_nat_masquerade_bit=None, kube_nat_masquerade_all="{{ omit }}", prerequisites_install=False,
@@ -37,8 +38,8 @@ def test_node_takes_the_variables_of_its_roles_and_refuses_bad_values(nft_node, 
     ("node", {**FLOATING, "node_calico_nat": True, "node_prerequisites": False, "node_persistence": False}),
     ("calico_nat", FLOATING), ("kube_nat", {"kube_nat_allowed_external_ips__web": ["198.51.100.0/24"]})])
 def test_a_review_takes_suffixes_and_the_variables_of_the_gate(nft_node, tmp_path, role, entries):
-    fleet = Fleet(tmp_path, {"node1": nft_node},
-                  **{f"{role}_cluster": "cluster.json", f"{role}_state_dir": f"{tmp_path}/state"})
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node},
+                        **{f"{role}_cluster": "cluster.json", f"{role}_state_dir": f"{tmp_path}/state"})
     run = play(fleet, role, "--check", **entries, nodenet_dir=f"{tmp_path}/reports", node_refuse=["losses"],
                node_expect__out=[{"from": "pods", "to": "outside"}]).ok()
     assert "1 expectation" in run.flat and list(tmp_path.glob("reports/review*.json"))

@@ -5,52 +5,42 @@
 
 from __future__ import annotations
 
-import os
 import random
-import sys
 
 import pytest
-from support.harness.fleet import Fleet, cluster
+from fuzz.budget import sample_size
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import node
 
-ROUNDS = int(os.environ.get("NODENET_ROLE_ROUNDS", "4"))
+ROUNDS = sample_size(2, 12)
 #: The link-local addresses of the two nodes differ.
 ADDRESSES = [{"address": "192.0.2.11", "interface": "eth0"}]
-#: Python logs each start. The file "between" is a command of another program, which runs before the second start.
-PYTHON = """#!/bin/sh
-cd {folder}
-if [ -e between ] && [ -s starts ]; then sh between; mv between done; fi
-echo >>starts
-exec {python} "$@"
-"""
-#: The code is sent if another test has deleted it, so only executions that had it count.
-PRIVATE_RUN = "unshare --mount sh -ec 'mount --bind {folder}/run /run; exec {python} \"$@\"' sh"
 
 
 class Site:
     """Two equal nodes: one gets the role, and the other the modules as tasks."""
 
     def __init__(self, folder, role, tasks, **variables):
-        self.folder, self.nodes = folder, {"role": role, "tasks": tasks}
-        for name, host in self.nodes.items():
+        self.nodes = {"role": role, "tasks": tasks}
+        for host in self.nodes.values():
             host.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
-            own = folder / name
-            (own / "run").mkdir(parents=True)
-            (own / "python").write_text(PYTHON.format(folder=own, python=PRIVATE_RUN.format(folder=own,
-                                                                                            python=sys.executable)))
-            (own / "python").chmod(0o755)
-        self.fleet = Fleet(
-            folder, self.nodes, ansible_python_interpreter=f"{folder}/{{{{ inventory_hostname }}}}/python",
-            node_name="node1", node_cluster=str(folder / "cluster.json"), node_calico_nat=True, ansible_become=False,
-            persistence_units="never", prerequisites_install=False, prerequisites_br_netfilter=False,
-            prerequisites_sysctl_file=f"{folder}/sysctl.conf", **variables)
+        self.fleet = DrivenFleet(
+            folder, self.nodes, node_name="node1", node_cluster=str(folder / "cluster.json"), node_calico_nat=True,
+            ansible_become=False, persistence_units="never", prerequisites_install=False,
+            prerequisites_br_netfilter=False, prerequisites_sysctl_file=f"{folder}/sysctl.conf", **variables)
+        #: The commands of another program, which run after the role has looked at its node.
+        self.between = []
         self.fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=["node1"]))
         self.fleet.write("site.yml", [{"hosts": "role", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
 
     def executions(self, playbook, *options, **variables):
-        (self.folder / "role/starts").write_text("")
-        self.run = self.fleet.run(playbook, *options, **variables).ok()
-        return len((self.folder / "role/starts").read_text())
+        self.run = self.fleet.run(playbook, *options, after=self._interfere, **variables).ok()
+        return [execution.host for execution in self.run.executions].count("role")
+
+    def _interfere(self, execution):
+        while self.between and execution.host == "role":
+            self.nodes["role"].exec(*self.between.pop().split())
 
 
 @pytest.fixture
@@ -63,7 +53,8 @@ def floating(last):
     return [{"external": "198.51.100.10", "internal": f"10.244.1.{last}"}]
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("variables", [{}, {"kube_nat_mode": "nftables", "node_refuse": ["losses"]},
                                        {"node_persistence": False}], ids=["defaults", "gate", "no persistence"])
 def test_a_run_without_changes_is_one_execution(tmp_path, nodes, variables):
@@ -115,7 +106,8 @@ def rules_of(host):
     return host.saves(), sorted(sets), sorted(tables)
 
 
-@pytest.mark.play
+@pytest.mark.seeded
+@pytest.mark.slow
 @pytest.mark.timeout(120 * ROUNDS)
 def test_the_role_has_the_rules_of_single_tasks(tmp_path, nodes):
     site, chance = Site(tmp_path, *nodes), random.Random(94)
@@ -126,10 +118,10 @@ def test_the_role_has_the_rules_of_single_tasks(tmp_path, nodes):
             # Another program damages the rules after the look, and before the role writes those of kube-proxy.
             values["objects"] = cluster([f"10.244.2.{number}"], nodes=["node1"])
             damage = f"iptables-nft -t nat -F {chance.choice(['cali-fip-dnat', 'cali-nat-outgoing'])}"
-            (tmp_path / "role/between").write_text(damage)
+            site.between.append(damage)
             site.nodes["tasks"].exec(*damage.split())
         site.fleet.write("cluster.json", values["objects"])
         site.executions(str(site.fleet.write("both.yml", plays(values))), "--diff")
-        assert not (tmp_path / "role/between").exists()
+        assert not site.between
         assert site.run.changed("role") == site.run.changed("tasks"), number
         assert rules_of(site.nodes["role"]) == rules_of(site.nodes["tasks"]), number

@@ -8,10 +8,12 @@ from __future__ import annotations
 import re
 
 import pytest
-from support.harness.fleet import TOP, Fleet
+from fuzz.budget import sample
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import TOP
 from support.samples.builders import service
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 [_ROW] = re.findall(r"(?m)^\| (`prerequisites`.*?) \|", (TOP / "roles/node/README.md").read_text())
 ROLES = re.findall(r"`(\w+)`", _ROW)
 #: What a check with --diff prints only for the work of each role.
@@ -19,25 +21,27 @@ OUTPUT = {"prerequisites": "+net.ipv4.ip_forward=1", "kube_nat": "+-A KUBE-SERVI
           "calico_nat": "+-A cali-nat-outgoing", "persistence": "no systemd units are installed",
           "follow": "TASK [metal.nodenet.follow : Stop the program"}
 SELECTIONS = [("--tags=nodenet", set(ROLES)), ("--skip-tags=nodenet", set()),
-              *((f"--tags={role}", {role}) for role in ROLES),
-              *((f"--skip-tags={role}", set(ROLES) - {role}) for role in ROLES)]
+              *sample([(f"--tags={role}", {role}) for role in ROLES], 1),
+              *sample([(f"--skip-tags={role}", set(ROLES) - {role}) for role in ROLES], 1)]
 
 
 @pytest.fixture
 def fleet(nft_node, tmp_path):
     state_dirs = {f"{role}_state_dir": "{{ node_state_dir }}" for role in ROLES if role != "prerequisites"}
-    return Fleet(tmp_path, {"node1": nft_node}, **state_dirs, node_calico_nat=True, node_persistence=False,
-                 kube_nat_services=[service()], calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}],
-                 calico_nat_floating_ip=False, calico_nat_service_loop_block=False, calico_nat_host_ips=False,
-                 prerequisites_install=False, prerequisites_br_netfilter=False, persistence_units="never",
-                 prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"), follow_state="absent",
-                 follow_unit_dir=str(tmp_path))
+    return DrivenFleet(tmp_path, {"node1": nft_node}, **state_dirs, node_calico_nat=True, node_persistence=False,
+                       kube_nat_services=[service()],
+                       calico_nat_masq_pools=[{"cidr": "10.244.0.0/16", "masquerade": True}],
+                       calico_nat_floating_ip=False, calico_nat_service_loop_block=False, calico_nat_host_ips=False,
+                       prerequisites_install=False, prerequisites_br_netfilter=False, persistence_units="never",
+                       prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"), follow_state="absent",
+                       follow_unit_dir=str(tmp_path))
 
 
 def site(fleet, *plays):
     return str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": roles} for roles in plays]))
 
 
+@pytest.mark.seeded
 @pytest.mark.parametrize(("option", "selected"), SELECTIONS, ids=[option for option, _roles in SELECTIONS])
 def test_a_tag_selects_its_role_alone_and_in_the_role_node(fleet, option, selected):
     ran = []

@@ -27,8 +27,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.set
     role_variables,
 )
 from support.drivers import prepare_node
+from support.drivers.role import DrivenFleet
 from support.fakes.shims import Shims
-from support.harness.fleet import TOP, Fleet
+from support.harness.fleet import TOP
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, service
 
@@ -39,10 +40,10 @@ DISABLED = dict.fromkeys(["prerequisites_install", "prerequisites_br_netfilter",
 
 
 @pytest.fixture
-def fleet(nft_node: Node, tmp_path: Path) -> Iterator[Fleet]:
+def fleet(nft_node: Node, tmp_path: Path) -> Iterator[DrivenFleet]:
     """One node. The role prerequisites writes its files to a temporary directory, because namespaces share /etc."""
-    yield Fleet(tmp_path, {"node-1": nft_node}, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
-                prerequisites_modules_file=str(tmp_path / "modules.conf"))
+    yield DrivenFleet(tmp_path, {"node-1": nft_node}, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
+                      prerequisites_modules_file=str(tmp_path / "modules.conf"))
 
 
 def sysctl(one: Node, name: str) -> str:
@@ -51,9 +52,8 @@ def sysctl(one: Node, name: str) -> str:
 
 # ---- prerequisites ----
 
-@pytest.mark.play
-@pytest.mark.ci
-def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_prerequisites_set_and_keep_the_sysctls(fleet: DrivenFleet) -> None:
     one = fleet.nodes["node-1"]
     for name in (FORWARD, LOCALNET):
         one.exec("sysctl", "-q", "-w", f"{name}=0")
@@ -108,8 +108,8 @@ def in_mounts(folder: Path, *commands: str) -> dict[str, str]:
     return {"ansible_python_interpreter": str(python)}
 
 
-@pytest.mark.play
-def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: DrivenFleet) -> None:
     one = fleet.nodes["node-1"]
     one.exec("sysctl", "-q", "-w", f"{FORWARD}=1", f"{LOCALNET}=0")
     variables = {**DISABLED, **in_mounts(fleet.folder, "mount --bind /proc/sys /proc/sys",
@@ -131,14 +131,15 @@ module.exit_json(changed=True)
 EXTRA_MODULES = f"kernel-modules-extra-{os.uname().release}"
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "version", "has_iptables", "result"), [
     ("Rocky", "10.1", True, f"installed ipset, {EXTRA_MODULES}."),
     ("Rocky", "10.1", False, f"installed {EXTRA_MODULES}."),
     ("Debian", "13", True, "does not know which packages of Debian (family Debian) contain xt_comment.ko"),
     ("Debian", "13", False, "changed=0 unreachable=0 failed=0"),
 ])
-def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, version: str, has_iptables: bool,
+def test_prerequisites_install_only_missing_packages(fleet: DrivenFleet, name: str, version: str, has_iptables: bool,
                                                      result: str) -> None:
     """The node lacks ipset. Its kernel has modules, but not those of iptables."""
     folder = fleet.folder
@@ -157,12 +158,13 @@ def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, ve
     assert result in done.flat, done.text
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("calico", [{}, {
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("calico", [{
     "node_calico_nat": True, "calico_nat_dataplane": "nftables", "calico_nat_floating_ip_mappings": [],
     "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
-    "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}], ids=["alone", "with Calico"])
-def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet, calico: dict[str, Any]) -> None:
+    "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}, {}], ids=["with Calico", "alone"])
+def test_nftables_mode_needs_nft_and_no_iptables(fleet: DrivenFleet, calico: dict[str, Any]) -> None:
     def without(*tools: str) -> dict[str, str]:
         return in_mounts(fleet.folder, *(f"mount --bind /dev/null /usr/sbin/{name}"
                                          for name in ("xtables-nft-multi", "xtables-legacy-multi", "ipset", *tools)))
@@ -185,8 +187,8 @@ def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet, calico: dict[str,
     assert re.search(r"installed (kmod, )?nftables\.", done.ok().flat)
 
 
-@pytest.mark.play
-def test_prerequisites_keep_a_file_of_the_user_and_warn_about_one_that_overrides_it(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_prerequisites_keep_a_file_of_the_user_and_warn_about_one_that_overrides_it(fleet: DrivenFleet) -> None:
     own, directory = fleet.folder / "mine.conf", fleet.folder / "sysctl.d"
     directory.mkdir()
     own.write_text("# mine\nvm.swappiness = 3\n")
@@ -201,8 +203,8 @@ def test_prerequisites_keep_a_file_of_the_user_and_warn_about_one_that_overrides
     assert (own.read_text(), own.stat().st_mode & 0o777) == (f"# mine\nvm.swappiness = 3\n{FORWARD}=1\n", 0o640)
 
 
-@pytest.mark.play
-def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: DrivenFleet) -> None:
     node = fleet.nodes["node-1"]
     node.exec("sysctl", "-qw", f"{LOCALNET}=0")
     node.module(services=[service()], endpoint_slices=[], localhost_nodeports=True)
@@ -212,15 +214,15 @@ def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> 
     assert sysctl(node, LOCALNET) == "0"
 
 
-@pytest.mark.play
-def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: DrivenFleet) -> None:
     variable, value = "prerequisites_route_localnet", "sometimes"
     fleet.role("node", kube_nat_services=[service()], **{**DISABLED, variable: value}).failed(variable, value)
     assert not (fleet.folder / "sysctl.conf").exists()
 
 
-@pytest.mark.play
-def test_prerequisites_are_removed(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_prerequisites_are_removed(fleet: DrivenFleet) -> None:
     fleet.role("prerequisites", **{**DISABLED, "prerequisites_ip_forward": True}).ok()
     assert (fleet.folder / "sysctl.conf").exists()
     assert fleet.role("prerequisites", tasks_from="remove").ok().changed()
@@ -238,10 +240,9 @@ is-enabled) echo enabled ;;
 esac"""
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
-        fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
+        fleet: DrivenFleet, monkeypatch: pytest.MonkeyPatch) -> None:
     shims = Shims(fleet.folder / "shims")
     shims.add("systemctl", SYSTEMCTL)
     monkeypatch.setenv("PATH", shims.environment["PATH"])
@@ -280,8 +281,8 @@ def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
     assert not fleet.role("node", **cluster, node_persistence="false", tasks_from="remove").ok().changed()
 
 
-@pytest.mark.play
-def test_tags_select_the_steps_of_the_role_node(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_tags_select_the_steps_of_the_role_node(fleet: DrivenFleet) -> None:
     play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}]))
     variables = {**DISABLED, "prerequisites_ip_forward": True, "persistence_units": "never",
                  "kube_nat_services": [service()], "nodenet_commit_confirm": False}
@@ -302,8 +303,8 @@ def test_tags_select_the_steps_of_the_role_node(fleet: Fleet) -> None:
     assert done() == [True, True, True]
 
 
-@pytest.mark.play
-def test_prerequisites_and_persistence_each_call_an_unchanged_node_once(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_prerequisites_and_persistence_each_call_an_unchanged_node_once(fleet: DrivenFleet) -> None:
     shell, log = fleet.folder / "sh", fleet.folder / "commands"
     shell.write_text(f'#!/bin/sh\necho call >>{log}\nexec /bin/sh "$@"\n')
     shell.chmod(0o755)
@@ -312,11 +313,11 @@ def test_prerequisites_and_persistence_each_call_an_unchanged_node_once(fleet: F
     variables = {"prerequisites_br_netfilter": False, "persistence_units": "never", "ansible_pipelining": True}
     assert fleet.run(play, **variables).ok().changed()
     run = fleet.run(play, **variables, ansible_shell_executable=str(shell)).ok()
-    assert (run.changed(), log.read_text().count("call")) == (False, 2)
+    assert (run.changed(), len(run.executions), log.exists()) == (False, 2, False)
 
 
-@pytest.mark.play
-def test_state_absent_installs_neither_prerequisites_nor_units(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_state_absent_installs_neither_prerequisites_nor_units(fleet: DrivenFleet) -> None:
     variables = {"node_state": "absent", "prerequisites_install": False, "prerequisites_br_netfilter": False,
                  "persistence_units": "never"}
     assert not fleet.role("node", **variables).ok().changed()
@@ -335,7 +336,6 @@ WITHOUT_VARIABLE = {("calico_nat", "expect_plan")}
 PAIRS = [(role, module) for role, modules in MODULES.items() for module in modules]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("module", [module for _role, module in PAIRS])
 def test_a_role_sets_all_options_of_its_modules(module: str) -> None:
     assert role_variables(module).keys() == _documented(module).keys() - INTERNAL
@@ -390,8 +390,8 @@ def _constant(path: Path, name: str) -> dict[str, Any]:
     raise AssertionError(f"{path} has no {name}")
 
 
-@pytest.mark.play
-def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: DrivenFleet) -> None:
     one = fleet.nodes["node-1"]
     kube = {"kube_nat_services": [service()], "kube_nat_endpoint_slices": [endpoint_slice("10.244.1.5")],
             "kube_nat_node_name": "node-1"}
@@ -412,8 +412,8 @@ def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
     assert "cali-" not in left
 
 
-@pytest.mark.play
-def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_calico_nat_runs_only_enabled_modules(fleet: DrivenFleet) -> None:
     off = {"calico_nat_floating_ip": False, "calico_nat_host_ips": False, "calico_nat_masq": False}
     fleet.role("calico_nat", **off, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"],
                nodenet_accept="10.96.0.0/12").ok()
@@ -429,8 +429,8 @@ def test_the_error_for_an_invalid_value_names_the_variable(nft_node: Node, tmp_p
     assert result["failed"] and re.search(r"kube_nat_layout\b.*1\.23", options.name_variables(result["msg"]))
 
 
-@pytest.mark.play
-def test_errors_and_warnings_of_the_node_name_the_variable(fleet: Fleet, tmp_path: Path) -> None:
+@pytest.mark.slow
+def test_errors_and_warnings_of_the_node_name_the_variable(fleet: DrivenFleet, tmp_path: Path) -> None:
     (tmp_path / "c.json").write_text(json.dumps({"kind": "List", "items": [service(), endpoint_slice("10.0.0.1")]}))
     invalid = {"kube_nat_cluster": "c.json", "kube_nat_detect_local": {"mode": "cluster_cidr", "cidrs": ["x"]}}
     run = fleet.role("kube_nat", **invalid).failed("kube_nat_detect_local.cidrs: 'x' is not a CIDR")
@@ -440,8 +440,8 @@ def test_errors_and_warnings_of_the_node_name_the_variable(fleet: Fleet, tmp_pat
     fleet.role("node", node_cluster=["c.json"], node_lock_timeout=0, **DISABLED).failed("node_lock_timeout: 0 seconds")
 
 
-@pytest.mark.play
-def test_module_defaults_and_the_defaults_of_another_role_keep_their_rank(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_module_defaults_and_the_defaults_of_another_role_keep_their_rank(fleet: DrivenFleet) -> None:
     """The play has the defaults of kube_nat, such as kube_nat_state: present. They must not hide node_state."""
     one = fleet.nodes["node-1"]
     tasks = [{"ansible.builtin.import_role": {"name": "metal.nodenet.kube_nat"}, "when": "kube_nat_mode != 'auto'"},
@@ -457,7 +457,7 @@ def test_module_defaults_and_the_defaults_of_another_role_keep_their_rank(fleet:
     assert "KUBE-" not in one.save("ipv4")
 
 
-def test_the_role_node_applies_the_rules_of_both_roles(fleet: Fleet) -> None:
+def test_the_role_node_applies_the_rules_of_both_roles(fleet: DrivenFleet) -> None:
     variables = {"kube_nat_services": [service()], "kube_nat_endpoint_slices": [endpoint_slice("10.244.1.5")],
                  "node_name": "node-1", "node_calico_nat": True, "node_prerequisites": False, "node_persistence": False,
                  "calico_nat_floating_ip": False, "calico_nat_service_loop_block": False, "calico_nat_host_ips": False,

@@ -55,6 +55,7 @@ def serving(agent):
     return agent
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "role", "expected"), [
     ({}, {}, "0"), ({}, {"route_localnet": "always"}, "1"), ({"nodeport_addresses": ["127.0.0.0/8"]}, {}, "1"),
     ({"localhost_nodeports": True, "backend": "legacy"}, {}, "1"),
@@ -63,7 +64,6 @@ def serving(agent):
     ({"localhost_nodeports": True, "mode": "nftables"}, {}, "0"),
     # In this version, only a kubelet writes the DROP.
     ({"localhost_nodeports": True, "layout": "1.24"}, {}, "0")])
-@pytest.mark.sampled(every=3)
 def test_it_is_set_only_on_request_and_with_the_drop(agent, options, role, expected):
     write(agent, **options)
     assert prepare(agent, check=True, **role)["changed"] == prepare(agent, **role)["changed"] == (expected == "1")
@@ -94,6 +94,7 @@ def test_a_rollback_brings_it_back_with_the_rules(serving, change):
     assert value(serving.node) == "1"
 
 
+@pytest.mark.slow
 def test_it_returns_after_a_boot_only_with_the_rules(serving):
     with node() as rebooted:
         rebooted.exec("sysctl", "-qw", f"{LOCALNET}=0")
@@ -135,6 +136,7 @@ def test_the_value_of_a_running_kube_proxy_stays(serving, tmp_path):
     assert value(serving.node) == "1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("need", ["rule", "nftables", "file", "portmap"])
 def test_a_value_that_another_program_needs_stays(agent, tmp_path, need):
     host = agent.node
@@ -162,6 +164,7 @@ def test_the_value_of_a_link_stays_and_does_not_keep_the_node_open(serving):
     assert (value(host), host.exec("sysctl", "-n", "net.ipv4.conf.cni0.route_localnet").strip()) == ("0", "1")
 
 
+@pytest.mark.slow
 def test_a_value_of_somebody_else_stays_behind_the_drop(agent):
     write(agent)
     agent.node.exec("sysctl", "-qw", f"{LOCALNET}=1")
@@ -169,6 +172,7 @@ def test_a_value_of_somebody_else_stays_behind_the_drop(agent):
     assert value(agent.node) == "1"
 
 
+@pytest.mark.slow
 def test_an_audit_names_an_open_node(serving):
     def is_named():
         return "open-loopback" in str(audit_live(serving.node, [*CLUSTER["services"], *CLUSTER["endpoint_slices"]]))

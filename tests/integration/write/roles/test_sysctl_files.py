@@ -48,9 +48,9 @@ def warnings_in(folder):
                              [str(folder / name) for name in ("etc", "run", "usr")], str(folder / "sysctl.conf"))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not os.path.exists(SYSTEMD_SYSCTL), reason="needs systemd-sysctl")
 @pytest.mark.parametrize(("files", "winner"), CASES.values(), ids=CASES)
-@pytest.mark.sampled(every=5)
 def test_a_warning_names_the_file_that_wins_at_boot(nft_node, tmp_path, files, winner):
     for name in ("etc", "run", "usr"):
         (tmp_path / name).mkdir()

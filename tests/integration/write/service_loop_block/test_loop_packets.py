@@ -16,8 +16,6 @@ from support.networks.pod_network import PodNetwork
 from support.packets.traffic import REFUSED, Reply, replying_server, request
 from support.samples.builders import endpoint, endpoint_slice, service
 
-pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
-
 
 @pytest.fixture
 def network(kube_node: Node) -> Iterator[PodNetwork]:
@@ -25,6 +23,8 @@ def network(kube_node: Node) -> Iterator[PodNetwork]:
         yield pods
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_f100_services_work_although_their_range_is_blocked(network: PodNetwork, mode: str) -> None:
@@ -99,6 +99,7 @@ def loop(kube_node: Node) -> Iterator[Loop]:
         yield Loop(far, router, kube_node)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("family", ["ipv4", "ipv6"])
 def test_packets_to_unused_service_addresses_do_not_loop(loop: Loop, family: str) -> None:
     assert loop.request(family) is None
