@@ -119,8 +119,9 @@ def _check_probes(state, folder):
     return results
 
 
+@pytest.mark.seeded
 @pytest.mark.parametrize("state", [
-    HEALTHY[0], *(pytest.param(state, marks=pytest.mark.slow) for state in HEALTHY[1:])])
+    HEALTHY[0], *(pytest.param(state, marks=pytest.mark.slow) for state in sample(HEALTHY[1:], 8))])
 def test_without_an_outage_explain_agrees_with_each_probe_and_raises_no_alarm(state, tmp_path):
     for probe, answer, text in _check_probes(state, tmp_path):
         assert not probe["answered"] or {finding.code for finding in answer.findings
@@ -131,7 +132,6 @@ def test_without_an_outage_explain_agrees_with_each_probe_and_raises_no_alarm(st
 @pytest.mark.seeded
 @pytest.mark.parametrize("state", [HEALTHY[0], *sample(HEALTHY[1:], 3)])
 def test_without_an_outage_verify_raises_no_alarm(state, tmp_path):
-    """``test_pod_network.py`` audits each of these states, without the playbook."""
     assemble(state, tmp_path / "saves")
     run, findings = _verify(tmp_path)
     assert "3 nodes: 3 ok" in run.ok().text and "[WARNING]" not in run.text

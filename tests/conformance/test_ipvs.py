@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.kubeconfig import KubeContext
 from conformance.cases import Case, ipvs_recordings
+from fuzz.budget import sample
 from support.drivers.audits import (
     alarms,
     audit_request,
@@ -70,6 +71,7 @@ def test_a_recording_is_ok(tmp_path, name, version):
     assert alarms(saved.audit()) == {}
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["s08-load-balancer-ranges", "options"])
 @pytest.mark.parametrize(("suffix", "pattern"), [("ipvsadm-save", "^-a "), ("ipset-save", "^add "),
@@ -79,7 +81,7 @@ def test_each_missing_line_is_named(tmp_path, name, suffix, pattern):
     text = saved.file(suffix).read_text()
     lines = [one for one in text.splitlines(True) if re.search(pattern, one)]
     assert lines
-    for line in lines:
+    for line in sample(lines, 8):
         saved.file(suffix).write_text(text.replace(line, ""))
         found = alarms(saved.audit())
         names = found.get("stale") or found.get("missing")

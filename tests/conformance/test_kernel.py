@@ -109,6 +109,7 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
 @pytest.mark.seeded
 @pytest.mark.parametrize(("case", "version", "backend"),
                          sample((one for one in _parameters() if one.values[2] == "nft"), 20))
+@pytest.mark.slow
 def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     arguments = module_arguments(case, version, tmp_path)

@@ -81,6 +81,7 @@ def _assert_recorded(one: Node, case: Case, second: bool = False) -> None:
 
 
 @pytest.mark.parametrize("case", _CASES)
+@pytest.mark.slow
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, tmp_path: Path) -> None:
     _load(kube_node, case)
     before = _ruleset(kube_node)

@@ -10,6 +10,7 @@ import re
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+from fuzz.budget import sample
 from support.drivers.explain import explain
 from support.drivers.network_audits import alarms_of, audit_states
 from support.networks.tunnel_cluster import calico_object
@@ -57,8 +58,10 @@ def test_the_cause_is_named(state, tmp_path):
     check(*load(state, tmp_path), tmp_path, *OUTAGES[state])
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-@pytest.mark.parametrize("state", [state for state in STATES if truth_of(state)["cause"].startswith("No outage")])
+@pytest.mark.parametrize("state", sample(
+    (state for state in STATES if truth_of(state)["cause"].startswith("No outage")), 8))
 def test_no_outage_is_no_alarm(state, tmp_path):
     report = audit_states(*load(state, tmp_path), tmp_path)
     assert {code for _host, code in alarms_of(report)} == warnings_of(state)

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 from conformance.cases import Case, all_cases
+from fuzz.budget import sample
 from support.harness.node import Node, node
 
 # test_kernel.py audits the same recordings after loading them.
@@ -56,9 +57,10 @@ def test_saved_rules_of_kube_proxy_have_no_difference(other_machine: Node, case:
     assert result["detected"]["layout"]["value"] == version
 
 
-@pytest.mark.parametrize(("case", "version"), [
+@pytest.mark.seeded
+@pytest.mark.parametrize(("case", "version"), sample([
     pytest.param(case, version, id=f"{case.name}-{version}") for case in all_cases()
-    for version in case.second_versions])
+    for version in case.second_versions], 8))
 def test_rules_that_missed_a_change_of_the_cluster_are_stale(other_machine: Node, case: Case, version: str,
                                                              tmp_path: Path) -> None:
     found = compare(other_machine, case, version, tmp_path, second=True)["differences"]

@@ -19,6 +19,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client i
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import read_collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data, merge_audits
 from fuzz.budget import sample
@@ -31,6 +33,8 @@ from support.harness.node import node
 from upgrade.record import RELEASES, VARIABLES, unpack
 
 FOLLOWING = sorted(path.parent.name for path in RELEASES.glob("*/following"))
+SOME = pytest.mark.parametrize("folder", [PREVIOUS_RELEASE, *sample(sorted({*FOLLOWING} - {PREVIOUS_RELEASE}), 1)],
+                               indirect=True)
 
 
 @pytest.fixture(params=FOLLOWING)
@@ -70,8 +74,7 @@ def test_follow_gets_all_objects_that_it_has_followed(folder):
 
 @pytest.mark.slow
 @pytest.mark.seeded
-@pytest.mark.parametrize("folder", [PREVIOUS_RELEASE, *sample(sorted({*FOLLOWING} - {PREVIOUS_RELEASE}), 1)],
-                         indirect=True)
+@SOME
 def test_follow_repairs_a_flush_with_the_objects_that_it_has_followed(folder):
     with node() as host, cluster_api(host, folder / "pki") as api:
         for name in ("ca.crt", "token"):
@@ -108,7 +111,15 @@ def test_a_collected_node_keeps_its_states_and_the_changes_of_the_cluster(folder
         assert contains(as_json(capture(CapturedState(state)))["parts"], stored_state["parts"])
 
 
+def test_an_archive_has_its_cluster_and_its_node(folder):
+    archive = str(folder / ".nodenet/collected.tar.gz")
+    assert {"Node", "Service", "EndpointSlice"} <= {item["kind"] for item in load_cluster([archive])}
+    assert read_collected(find_node(archive, "node1").collected).states
+
+
 @pytest.mark.slow
+@pytest.mark.seeded
+@SOME
 def test_an_archive_gives_the_results_of_the_audit_that_collected_it(folder):
     fleet, archive = DrivenFleet(folder, {}), str(folder / ".nodenet/collected.tar.gz")
     stored = fleet.read(".nodenet/verify.json")

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.modules import calico_masq, float
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.enforce import EnforcedPlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.plan_file import read_plan, snapshot_path
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
+from fuzz.budget import sample
 from support.harness.agent import Agent
 from support.harness.commits import PREVIOUS_RELEASE
 from support.harness.node import node
@@ -27,6 +28,9 @@ ALL = sorted(path.name for path in RELEASES.iterdir())
 FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
 #: These have no history of runs, and do not know Calico's nftables dataplane.
 FIRST_THREE = pytest.mark.parametrize("old", ["947f4d8", "ca1fb56", "e3e5924"], indirect=True)
+#: For further ways that read the same files as a test of all releases does.
+SOME = pytest.mark.parametrize("old", [PREVIOUS_RELEASE, *sample(sorted({*ALL} - {PREVIOUS_RELEASE}), 2)],
+                               indirect=True)
 
 
 @pytest.fixture(params=ALL)
@@ -50,6 +54,8 @@ def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
 
 
 @pytest.mark.slow
+@pytest.mark.seeded
+@SOME
 def test_an_expired_guard_and_the_confirmed_run_are_rolled_back_by_their_names(old):
     old.edit("state/guard/armed.json", deadline=time.time() - 1)
     old.agent.run_timer("run-3")
@@ -89,6 +95,8 @@ def test_a_snapshot_is_not_taken_for_that_of_a_later_run(old, outcome, names):
 
 
 @pytest.mark.slow
+@pytest.mark.seeded
+@SOME
 def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):
     old.reboot()
     old.agent.ok("restore")

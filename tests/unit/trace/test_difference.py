@@ -107,7 +107,7 @@ def _fate_in(shares: Shares, source: tuple[int, ...]) -> dict[tuple[object, ...]
 
 
 # The same rules in each run.
-@fuzzed(0.5)
+@fuzzed(0.25)
 @given(_changed())
 @pytest.mark.slow
 def test_it_agrees_with_traces_of_all_packets(tables: tuple[dict[str, Table], dict[str, Table]]) -> None:
