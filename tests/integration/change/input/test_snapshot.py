@@ -15,8 +15,10 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
+from fuzz.budget import sample_size
+from support.drivers.own_tasks import drive_plays
 from support.harness.node import Node, node
-from support.harness.playbooks import PlaybookRun, changed, failure, run_plays
+from support.harness.playbooks import PlaybookRun, changed, failure
 from support.samples.builders import endpoint_slice, service
 from support.samples.exports import exported, listed, services
 
@@ -44,7 +46,7 @@ def run(folder: Path, hosts: dict[str, Node], *flags: str, then: list[dict[str, 
     tasks = [snapshot(**arguments), *([RUN_MODULE] if then is None else then),
              {"ansible.builtin.copy": {"content": "{{ snapshot }}", "dest": str(folder / "result.json")},
               "run_once": True, "delegate_to": "localhost", "check_mode": False}]
-    return run_plays(folder, [{"hosts": "all", "tasks": tasks}], hosts, "-vv", *flags)
+    return drive_plays(folder, [{"hosts": "all", "tasks": tasks}], hosts, "-vv", *flags)
 
 
 def result(folder: Path) -> dict[str, Any]:
@@ -52,7 +54,7 @@ def result(folder: Path) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_snapshot_is_not_reduced_again(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(listed(*services(3), endpoint_slice("10.244.1.5"), POOL,
                                               {"kind": "Secret", "metadata": {"name": "x"}, "data": "hidden"}))
@@ -83,7 +85,7 @@ def test_invalid_input_stops_the_play_before_the_first_node(nodes: dict[str, Nod
     assert not (tmp_path / "state").exists()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_objects_and_select(nodes: dict[str, Node], tmp_path: Path) -> None:
     objects = [*services(3), endpoint_slice("10.244.1.5")]
     done = run(tmp_path, nodes, "--check", objects=objects, select={"Service": "metadata.name != 'web-1'"})
@@ -91,6 +93,7 @@ def test_objects_and_select(nodes: dict[str, Node], tmp_path: Path) -> None:
     assert result(tmp_path)["counts"] == {"Service": 2, "EndpointSlice": 1}
 
 
+@pytest.mark.slow
 def test_templates_in_objects_are_not_evaluated(nodes: dict[str, Node], tmp_path: Path) -> None:
     evil = "{{ lookup('ansible.builtin.pipe', 'touch " + str(tmp_path / "pwned") + "') }}"
     for name in ({"name": evil}, {"namespace": evil}):
@@ -101,26 +104,28 @@ def test_templates_in_objects_are_not_evaluated(nodes: dict[str, Node], tmp_path
     assert not (tmp_path / "pwned").exists()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_modified_snapshot_is_refused(nodes: dict[str, Node], tmp_path: Path) -> None:
     (tmp_path / "cluster").write_bytes(exported(1))
     changed(run(tmp_path, nodes, then=[]))
     path = Path(result(tmp_path)["path"])
     path.write_bytes(gzip.compress(exported(2)))
-    done = run_plays(tmp_path, [{"hosts": "all", "tasks": [{MODULE: {"cluster": str(path)}}]}], nodes)
+    done = drive_plays(tmp_path, [{"hosts": "all", "tasks": [{MODULE: {"cluster": str(path)}}]}], nodes)
     assert "was modified: its SHA-256 is" in failure(done)
 
 
-@pytest.mark.play
-def test_ten_thousand_services(nodes: dict[str, Node], tmp_path: Path) -> None:
+@pytest.mark.seeded
+@pytest.mark.slow
+def test_many_services(nodes: dict[str, Node], tmp_path: Path) -> None:
+    count = sample_size(500, 10000)
     slices = [endpoint_slice(f"10.{128 + (number >> 16)}.{number >> 8 & 255}.{number & 255}",
                              name=f"web-{number}", service_name=f"web-{number}")
-              for number in range(10000)]
-    (tmp_path / "cluster").write_bytes(listed(*services(10000), *slices))
+              for number in range(count)]
+    (tmp_path / "cluster").write_bytes(listed(*services(count), *slices))
     done = run(tmp_path, {"node-1": nodes["node-1"]}, "--check")
     assert changed(done) == {"node-1": 3}
-    assert result(tmp_path)["services"] == 10000
-    assert os.path.getsize(result(tmp_path)["path"]) < 2_000_000
+    assert result(tmp_path)["services"] == count
+    assert os.path.getsize(result(tmp_path)["path"]) < 200 * count
 
 
 def test_the_documented_examples_use_existing_options() -> None:

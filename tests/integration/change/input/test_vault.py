@@ -24,10 +24,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.vault
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import environment, isolated_playbook
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
+from support.drivers.own_tasks import drive_plays
+from support.drivers.role import drive
 from support.generators.saved_forms import pack_files
-from support.harness.ansible_cli import run_ansible
 from support.harness.fleet import Fleet, cluster
-from support.harness.playbooks import PlaybookRun, run_plays
+from support.harness.playbooks import PlaybookRun
 from support.samples.user_repository import write_files
 
 CLUSTER = cluster(["10.244.1.5"], nodes=["node1"])
@@ -71,13 +72,11 @@ def source(request, tmp_path):
     return str(tmp_path / pack_files(tmp_path / "export", members, ".zip" if request.param == "in an archive" else ""))
 
 
-@pytest.mark.sampled(every=3)
 def test_each_form_of_an_export_is_decrypted(source):
     use_passwords("another", PASSWORD)
     assert load_cluster([source]) == CLUSTER["items"]
 
 
-@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("passwords", "message"), [
     ((), "this run has no vault password"), (("wrong",), "no vault password of this run decrypts it")])
 def test_a_file_that_cannot_be_decrypted_is_never_skipped(source, passwords, message):
@@ -86,7 +85,6 @@ def test_a_file_that_cannot_be_decrypted_is_never_skipped(source, passwords, mes
         load_cluster([source])
 
 
-@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("length", [16, 26, 27, 100, 101])
 def test_a_file_that_is_cut_off_is_named(tmp_path, length):
     use_passwords(PASSWORD)
@@ -105,16 +103,15 @@ def test_a_node_says_that_it_cannot_decrypt(nft_node, tmp_path):
     assert "is encrypted with Ansible Vault" in nft_node.module(cluster=str(tmp_path / "cluster.json"))["msg"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_module_gets_the_objects(nft_node, tmp_path):
     plays = [{"hosts": "nodes", "tasks": [{"metal.nodenet.calico_masq": {"cluster": "cluster.json"}}]}]
-    run_plays(tmp_path, plays, {"node1": nft_node}).failed("this run has no vault password")
-    run_plays(tmp_path, plays, {"node1": nft_node}, WITH_PASSWORD).ok()
+    drive_plays(tmp_path, plays, {"node1": nft_node}).failed("this run has no vault password")
+    drive_plays(tmp_path, plays, {"node1": nft_node}, WITH_PASSWORD).ok()
     assert "10.244.0.0/16" in nft_node.exec("ipset", "save")
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_a_plan_leaves_no_decrypted_export(nft_node, tmp_path):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}, "data": {"key": "never-stored"}}
     (tmp_path / "cluster.json").write_bytes(encrypted(json.dumps({**CLUSTER, "items": [*CLUSTER["items"], secret]})))
@@ -131,8 +128,9 @@ def test_a_plan_leaves_no_decrypted_export(nft_node, tmp_path):
         assert b"never-stored" not in (gzip.decompress(data) if path.suffix == ".gz" else data)
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("packing", ["", ".tar.gz"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("packing", [".tar.gz", ""])
 def test_the_inventory_and_saved_rules_are_decrypted(nft_node, tmp_path, packing):
     (tmp_path / "plain.json").write_bytes(EXPORT)
     assert nft_node.module(cluster=str(tmp_path / "plain.json"), node_name="node1", backend="nft")["changed"]
@@ -141,9 +139,8 @@ def test_the_inventory_and_saved_rules_are_decrypted(nft_node, tmp_path, packing
     (tmp_path / "saved.nodenet.yml").write_text("plugin: metal.nodenet.cluster\ncluster: cluster.json\n")
 
     def offline(playbook, *options, **variables):
-        done = run_ansible("ansible-playbook", "-i", "saved.nodenet.yml", f"metal.nodenet.{playbook}", *options, "-e",
-                           json.dumps({"nodenet_saves": saves, "node_calico_nat": False, **variables}), folder=tmp_path)
-        return PlaybookRun(done.returncode, done.stdout, done.stderr)
+        return drive(tmp_path, f"metal.nodenet.{playbook}", *options, inventory="saved.nodenet.yml",
+                     nodenet_saves=saves, node_calico_nat=False, **variables)
 
     offline("verify").failed("this run has no vault password")
     assert "1 node: 1 ok" in offline("verify", WITH_PASSWORD).ok().flat

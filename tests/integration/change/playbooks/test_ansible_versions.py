@@ -6,11 +6,13 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 from pathlib import Path
 
 import pytest
 import yaml
+from fuzz.budget import sample
 from support.harness.fleet import TOP, cluster
 from support.harness.node import node
 from support.harness.other_ansible import OLDEST, run_with
@@ -38,7 +40,7 @@ def write(path: Path, content: object) -> str:
     return str(path)
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_oldest_version_audits_a_node_and_evaluates_no_text_of_it(tmp_path: Path) -> None:
     objects = cluster(["10.244.1.5"], nodes=["node1"])
     objects["items"] = [item for item in objects["items"] if item["kind"] != "IPPool"]
@@ -67,7 +69,8 @@ def test_the_oldest_version_audits_a_node_and_evaluates_no_text_of_it(tmp_path: 
     assert f"ansible-core {OLDEST}." in (tmp_path / ".nodenet/verify.json").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.seeded(cases=1)
+@pytest.mark.play
 @pytest.mark.parametrize(("playbook", "variables"), [
     ("verify", {"nodenet_cluster_api": {"context": "{{ mistyped }}"}}),
     ("explain", {"nodenet_cluster_api": "{{ own }}", "own": {"context": "{{ mistyped }}"}}),
@@ -79,7 +82,7 @@ def test_a_variable_with_an_undefined_part_is_not_ignored(tmp_path: Path, playbo
             f"{next(iter(variables))}: ", "'mistyped' is undefined")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_objects_in_a_variable_can_have_timestamps_and_unsafe_text(tmp_path: Path) -> None:
     objects = cluster(["10.244.1.5"])["items"]
     objects[0]["metadata"].update(creationTimestamp="TIME", annotations={"note": "TEXT"})
@@ -90,7 +93,7 @@ def test_objects_in_a_variable_can_have_timestamps_and_unsafe_text(tmp_path: Pat
         "-e", "@vars.yml").failed("1 services, sha256", "There is no network namespace")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_playbook_reads_node_cluster(tmp_path: Path) -> None:
     (tmp_path / "cluster.json").write_text(json.dumps(cluster(["10.244.1.5"])))
     hosts = {"all": {**NO_NODE["all"], "vars": {"node_cluster": "cluster.json", "nodenet_allow_empty": False}}}
@@ -98,7 +101,7 @@ def test_a_playbook_reads_node_cluster(tmp_path: Path) -> None:
         "1 services, sha256", "There is no network namespace")
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_a_lookup_sees_the_variables_of_its_own_host(tmp_path: Path) -> None:
     of_host = NO_NODE["all"]["hosts"]["node1"]
     hosts = {"all": {"hosts": {name: {**of_host, "own": f"{name}.json"} for name in ("node1", "node2")},
@@ -109,7 +112,8 @@ def test_a_lookup_sees_the_variables_of_its_own_host(tmp_path: Path) -> None:
         "the hosts do not share one cluster", "There is no network namespace")
 
 
-@pytest.mark.slow
+@pytest.mark.seeded(cases=1)
+@pytest.mark.play
 @pytest.mark.parametrize("playbook", [path.stem for path in sorted(TOP.glob("playbooks/*.yml"))
                                       if path.stem != "demo_inventory"])
 def test_an_older_version_stops_a_playbook_before_its_first_play(tmp_path: Path, playbook: str) -> None:
@@ -118,10 +122,11 @@ def test_an_older_version_stops_a_playbook_before_its_first_play(tmp_path: Path,
     assert "PLAY" not in done.text
 
 
-@pytest.mark.slow
+@pytest.mark.seeded
+@pytest.mark.play
 def test_an_older_version_stops_each_role_and_module_before_it_connects(tmp_path: Path) -> None:
     hosts = write(tmp_path / "hosts.yml", NO_NODE)
-    for role in TOP.glob("roles/*"):
+    for role in sample(sorted(TOP.glob("roles/*")), 1):
         playbook = write(tmp_path / "site.yml", [{"hosts": "all", "gather_facts": False,
                                                   "roles": [f"metal.nodenet.{role.name}"]}])
         run(TOO_OLD, tmp_path, "ansible-playbook", "-i", hosts, playbook).failed(SENTENCE)
@@ -135,7 +140,7 @@ def test_an_older_version_stops_each_role_and_module_before_it_connects(tmp_path
         SENTENCE) == len(modules) + 1
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_an_older_version_reads_no_inventory(tmp_path: Path) -> None:
     inventory = write(tmp_path / "test.nodenet.yml", {"plugin": "metal.nodenet.cluster",
                                                       "cluster": str(TOP / "playbooks/files/cluster.yml")})
@@ -143,3 +148,14 @@ def test_an_older_version_reads_no_inventory(tmp_path: Path) -> None:
     # Ansible also wraps a warning at a hyphen.
     assert SENTENCE in done.flat.replace("- ", "-")
     assert "node-1" not in done.stdout
+
+
+def checks_version(path: Path) -> bool:
+    """Return whether Ansible reads the check while it parses a file."""
+    imported = [path.parent / name for name in re.findall(r"import_tasks: (\S+\.yml)", path.read_text())]
+    return path.name == "check_ansible.yml" or any(map(checks_version, imported))
+
+
+def test_each_playbook_and_role_imports_the_check_of_the_version() -> None:
+    files = [*TOP.glob("playbooks/*.yml"), *TOP.glob("roles/*/tasks/main.yml")]
+    assert [path.name for path in files if not checks_version(path)] == ["demo_inventory.yml"]

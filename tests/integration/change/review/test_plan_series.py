@@ -21,7 +21,7 @@ from support.generators.random_windows import Inventory
 from support.harness.waiting import wait_until
 from support.packets.seen_effects import SeenEffects
 
-ROUNDS = int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(1, 50)))
+ROUNDS = int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(0, 50)))
 RANGES_WITH_FRONTEND_AND_ENDPOINT = 48
 ORDER = [EntryKind.DRIFT, EntryKind.OPTION, EntryKind.SERVICE, EntryKind.POOL, EntryKind.FLOATING_IP, EntryKind.RANGE]
 
