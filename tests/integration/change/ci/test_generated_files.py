@@ -44,7 +44,6 @@ def test_a_long_value_without_spaces_is_broken(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.play
-@pytest.mark.ci
 def test_all_files_pass_the_production_profile(tmp_path):
     git(tmp_path, "init", "--quiet")
     for ci in ("github", "gitlab"):

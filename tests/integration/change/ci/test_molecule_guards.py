@@ -125,7 +125,6 @@ def production(tmp_path):
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_the_users_variables_apply_except_those_that_lead_to_real_machines(tmp_path, production):
     write_files(tmp_path, {
         "inventory/group_vars/all.yml": {"ansible_connection": "ssh", "kube_nat_layout": "{{ version }}",
@@ -142,7 +141,6 @@ def test_the_users_variables_apply_except_those_that_lead_to_real_machines(tmp_p
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_a_lookup_in_the_inventory_has_no_network(tmp_path, production):
     write_files(tmp_path, {"inventory/host_vars/node-1.yml": {
         "node_calico_nat": f"{{{{ lookup('url', 'http://127.0.0.1:{production.port}/', use_proxy=false) }}}}"}})
@@ -170,7 +168,6 @@ def test_absent_groups_and_notest_are_skipped_and_a_host_without_a_container_is_
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_the_vault_password_of_ansible_cfg_is_used_and_the_failed_task_is_named(tmp_path):
     secret = VaultLib().encrypt("invented", VaultSecret(b"password")).decode()
     tasks = [{"block": [{"name": "Rescued", "fail": None}], "rescue": [{"debug": None}]},
@@ -200,7 +197,6 @@ def test_the_playbook_has_ansibles_default_directories_and_no_time_limit(tmp_pat
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_the_playbook_does_not_reach_the_socket_of_a_shared_session(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     ssh = "timeout 5 ssh -F /dev/null -o ProxyCommand=false -S stand-in node-1 true || true"

@@ -92,7 +92,6 @@ def test_a_trailer_lasts_until_the_window_and_accepts_no_other_loss(repository):
     assert "has none of the refused losses" in repository.job(succeeds=False)
 
 
-@pytest.mark.ci
 def test_a_squash_keeps_its_trailer(repository):
     git(repository.folder, "checkout", "--quiet", "-b", "topic")
     repository.commit(TRAILER, EXTERNAL[:1])

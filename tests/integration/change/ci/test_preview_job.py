@@ -50,7 +50,6 @@ def losses(repository):
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_the_job_renders_the_head_and_the_merge_base(repository):
     # Since the branch began, main has got the Service db. So the branch deletes only web.
     (repository / APPS / "db.in").unlink()
@@ -105,7 +104,7 @@ def test_a_command_that_prints_nothing_fails_the_job(repository):
     assert "no manifest" in job.run(succeeds=False, installs=False, GITHUB_BASE_REF="main")
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("ci", PREVIEW_FILES)
 @pytest.mark.parametrize(("command", "side"), [("cat missing | cat", "head"), ("cat values.yml; cat web.in", "base")])
 def test_a_command_that_fails_on_one_side_fails_the_job(repository, ci, command, side):

@@ -200,7 +200,7 @@ def oidc_user(issuer, **changes):
     return {**CERTIFICATE, "auth-provider": {"name": "oidc", "config": {**issuer.config, **changes}}}
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize(("dump", "load"), [(yaml.safe_dump, yaml.safe_load), (json.dumps, json.loads)])
 @pytest.mark.parametrize("secret", [{}, {"client-secret": "a&b"}], ids=["public", "confidential"])
 def test_new_tokens_are_saved_for_kubectl(secure, issuer, tmp_path, dump, load, secret):

@@ -152,7 +152,7 @@ def test_a_kind_that_is_forbidden_in_one_api_is_read_from_the_other(server: Clus
 
 
 @pytest.mark.parametrize("resource", ["ippools", "bgpconfigurations", "felixconfigurations"])
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 def test_calicos_rules_are_not_removed_because_a_permission_is_missing(server: ClusterApi, resource: str) -> None:
     server.set_list(CRD + "/clusterinformations",
                     "crd.projectcalico.org/v1", "ClusterInformation", [bare("ClusterInformation", "default")])
@@ -286,7 +286,7 @@ def test_certificates_that_are_not_accepted(tmp_path: Path) -> None:
 
 @pytest.mark.play
 @pytest.mark.parametrize("how", ["token", "kubeconfig as a file", "kubeconfig inline"])
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 def test_a_snapshot_from_the_api(request: pytest.FixtureRequest, tmp_path: Path, how: str) -> None:
     server = request.getfixturevalue("server" if how == "token" else "tls_server")
     (tmp_path / "kubeconfig").write_text(yaml.safe_dump(kubeconfig(server)))

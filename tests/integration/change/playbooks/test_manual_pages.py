@@ -27,7 +27,6 @@ LAB_PAGES = {"runbook.md": "test_recipes.py", "guide/recipes.md": "test_recipes.
 
 
 @pytest.mark.play
-@pytest.mark.ci
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", PAGES)
 def test_the_page_runs_as_written(name, tmp_path):
@@ -41,7 +40,6 @@ def test_the_page_runs_as_written(name, tmp_path):
 
 
 @pytest.mark.play
-@pytest.mark.ci
 @pytest.mark.timeout(1800)
 def test_the_readme_the_guide_and_the_page_on_modules_run_in_one_directory(tmp_path):
     """The guide's sections that need an API server run in tests/lab/test_keep_kube_proxy.py."""

@@ -114,7 +114,7 @@ CLUSTER_CHANGES = {
 }
 
 
-@pytest.mark.sampled(every=7)
+@pytest.mark.slow
 @pytest.mark.parametrize("has_record", [True, False])
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize("case", CLUSTER_CHANGES)
@@ -127,7 +127,7 @@ def test_a_change_of_the_cluster_is_written(site, case, mode, has_record):
     assert not refused(site.verdict(new))
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("has_record", [True, False])
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_a_missing_service_is_written_once_its_pod_is_gone(site, mode, has_record):
@@ -164,7 +164,7 @@ def test_endpoints_that_are_no_pods(site):
     assert not site.verdict([]).refused
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("evidence", ["all", "no record", "no search"])
 def test_a_change_of_the_cluster_hides_no_edit(site, monkeypatch, evidence):
     site.write(WEB)
@@ -265,7 +265,6 @@ def fleet_of(site, objects, **variables):
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_the_role_refuses_a_partial_export_and_follows_a_deletion(site):
     fleet = fleet_of(site, WEB, node_cluster="cluster.json")
     fleet.role("node").ok()

@@ -68,8 +68,7 @@ def hooked(hook, rules):
     return f"chain {hook}_ {{ type filter hook {hook} priority 10; {rules}; }};"
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=6)
+@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "rules", "is_refused"), [
     ("iptables", f"FORWARD -s {CLIENT} -j DROP", True),
     ("iptables", f"FORWARD -s {CLIENT6} -j REJECT", True),
@@ -96,7 +95,6 @@ def test_only_a_block_by_address_that_the_first_write_bypasses_is_a_harm(site, t
     assert not (is_refused and "blocks certain clients" in str(result["nodenet_warnings"]))
 
 
-@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize(("mode", "chain"), [("iptables", "FORWARD"), ("nftables", "INPUT")])
 def test_a_block_that_is_bypassed_already_stops_no_change_of_the_cluster(site, tmp_path, mode, chain):
@@ -124,7 +122,6 @@ def test_a_block_above_the_jump_works_until_a_run_restores_the_jump(site, tmp_pa
     assert subjects(host, moved) == BLOCKED
 
 
-@pytest.mark.ci
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_an_external_ip_at_which_another_host_answers_is_a_harm(site, tmp_path, mode):
@@ -150,7 +147,7 @@ def printed_name(run):
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("way", [pytest.param("node", marks=pytest.mark.ci), "kube_nat", "apply"])
+@pytest.mark.parametrize("way", ["node", "kube_nat", "apply"])
 def test_a_blocked_client_stays_out_until_that_is_accepted(site, tmp_path, way):
     host, client, pod = site
     fleet = fleet_of(host, tmp_path)
@@ -167,7 +164,7 @@ def test_a_blocked_client_stays_out_until_that_is_accepted(site, tmp_path, way):
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("claim", [pytest.param("process", marks=pytest.mark.ci), "other host"])
+@pytest.mark.parametrize("claim", ["process", "other host"])
 def test_a_service_that_claims_what_is_in_use_is_refused_by_default(site, tmp_path, claim):
     host, other, pod = site
     fleet = fleet_of(host, tmp_path)

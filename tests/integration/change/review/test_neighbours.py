@@ -43,8 +43,7 @@ def add_machines(host, address=""):
           for name in ("vm0", "vm1"))]))
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize(("rules", "machines", "cut"), [
     ([], None, []), (FLANNEL, "", []), ([*DOCKER, *FLANNEL], None, []), ([*DOCKER, *OF_EACH_POD], None, []),
     ([*DOCKER, OF_EACH_POD[0]], None, ["cni0"]), ([*DOCKER, *FLANNEL], "", ["vmbr0"]),
@@ -92,7 +91,7 @@ def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(h
 
 
 @pytest.mark.play
-@pytest.mark.parametrize(("way", "cure"), [pytest.param("prepare", None, marks=pytest.mark.ci),
+@pytest.mark.parametrize(("way", "cure"), [("prepare", None),
                                            ("prerequisites", {"node_refuse": []})])
 def test_a_lost_bridge_stops_all_hosts_of_a_run_without_rules(host, tmp_path, way, cure):
     with node() as other:
@@ -131,8 +130,7 @@ def test_an_expectation_that_a_sysctl_of_the_run_stops_is_a_break(host, tmp_path
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "0\n"
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=5)
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("port", "target", "is_loss"), [
     (443, "172.17.0.2:8080", True), (443, "10.244.1.6:8080", True), (443, "10.244.1.5:8443", False),

@@ -49,7 +49,6 @@ def site(tmp_path):
         yield HardenedSite(tmp_path, network)
 
 
-@pytest.mark.ci
 def test_a_pinned_run_repairs_what_a_hardening_task_has_reset(site):
     site.write_first_service()
     site.fleet.run("site.yml", "--check").ok()

@@ -84,7 +84,7 @@ def test_nftables_mode_names_the_address_that_closes(host, tmp_path):
 
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 def test_node_ports_that_move_to_another_network_close_and_open(host, tmp_path, mode):
     ForkedModules(host, proxy("10.244.1.5", mode=mode, nodeport_addresses=["192.0.2.0/24"])).results(check=False)
     plan = ForkedModules(host, proxy("10.244.1.5", mode=mode, nodeport_addresses=["172.20.0.0/24"])).plan()
@@ -266,7 +266,7 @@ def test_a_switch_of_the_mode_lists_no_connections_that_keep_failing(host, tmp_p
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 def test_node_port_addresses_only_close_ports_that_worked(host, tmp_path, mode, endpoints):
     old, new = (node_ports(*endpoints, mode=mode, nodeport_addresses=networks)
                 for networks in (["192.0.2.0/24", "172.20.0.0/24"], ["192.0.2.0/24"]))
@@ -381,7 +381,7 @@ def test_two_edits_that_each_stop_a_connection_both_show_it(host, tmp_path):
 
 
 @pytest.mark.parametrize("address", ["fe80::77/64", "fd00:20::77/64"])
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 def test_an_address_that_appears_before_the_search_blames_no_service(host, tmp_path, address):
     def modules(endpoint, **options):
         web = {**WEB, "spec": {**WEB["spec"], "clusterIP": "fd00:96::20", "clusterIPs": ["fd00:96::20"]}}

@@ -54,7 +54,7 @@ def test_both_families_lose_masquerading(host, dataplane):
     assert sorted((change["family"], *change["entries"]) for change in lost) == [("ipv4", cidrs[0]), ("ipv6", cidrs[1])]
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("cidr", "covered"), [("192.0.0.0/16", ["192.0.2.0/24"]), ("10.245.0.0/16", []),
                                                ("192.0.2.128/25", ["192.0.2.128/25"])])
 def test_a_new_pool_is_a_loss_if_it_covers_the_network_of_the_node(host, cidr, covered):

@@ -75,7 +75,7 @@ def test_blocking_the_pods_with_the_services_is_a_loss(host):
     assert changes[1]["text"].endswith("10.244.1.5:8080 100 % → dropped")
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("cidr", "subject", "is_loss"), [
     ("10.96.0.0/12", "unused addresses and ports of the blocked range 10.96.0.0/12", False),
@@ -86,7 +86,7 @@ def test_a_blocked_range_is_one_change(host, mode, cidr, subject, is_loss):
     assert [(change["subject"], change["loss"]) for change in dropped] == [(subject, is_loss)], texts(planned)
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_a_service_loses_its_node_port_and_its_affinity(host, tmp_path, mode):
     task = {**PROXY, "mode": mode, "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.1.6")]}

@@ -45,7 +45,7 @@ def reports(folder: Path, result: dict[str, Any]) -> tuple[str, str]:
     return "\n".join(format_table(fleet)), render_page(plan_page(fleet, {}))
 
 
-@pytest.mark.sampled(every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("task", [BLOCK, MASQ], ids=["block", "masquerade"])
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 def test_a_switch_of_the_dataplane_is_named_without_a_stored_configuration(
@@ -70,7 +70,7 @@ def test_the_table_of_a_felix_that_has_ended_still_decides_about_packets(host: N
     assert warning.endswith("Only if Felix writes no rules, set takeover: true.")
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("options", "clients"), [
     ({}, "outside, this node"), ({"masquerade_all": True}, None),
@@ -136,7 +136,6 @@ def test_a_service_that_works_is_not_listed_under_a_blocked_range(host: Node) ->
 
 
 @pytest.mark.play
-@pytest.mark.ci
 def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path: Path) -> None:
     probes = [{"name": "shop", "url": "https://admin:SECRET@{{ inventory_hostname }}:8443/SECRET?key=SECRET",
                "from": "controller"}, {"name": "login", "command": ["/usr/bin/curl", "-u", "admin:SECRET"]}]
@@ -167,7 +166,7 @@ def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path
     assert not [path for path in (tmp_path / ".nodenet").glob("plan.*") if "SECRET" in path.read_text()]
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_an_interface_filter_is_a_loss_only_if_a_route_has_another_interface(host: Node, dataplane: str) -> None:
     host.add_interface("eth0", ["192.0.2.11/24"])
@@ -179,7 +178,7 @@ def test_an_interface_filter_is_a_loss_only_if_a_route_has_another_interface(hos
         "eth+": (0, 0), "eth0": (0, 0), "wlan+": (1, 1)}
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 @pytest.mark.parametrize(("before", "after"), [([5], []), ([5], [6]), ([], [5])], ids=["loss", "move", "first pod"])
 def test_services_with_the_same_pods_keep_their_names_in_a_change_of_all_rules(host, old, new, before, after):

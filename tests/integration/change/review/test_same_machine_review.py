@@ -55,7 +55,6 @@ def test_the_review_of_several_plays_warns_once_in_each_format(fleet: Fleet) -> 
     assert fleet.read("review/review.json")["warnings"][0]["hosts"] == ["node1", "node2"]
 
 
-@pytest.mark.ci
 def test_no_host_is_written_if_one_has_the_address_of_another_node(fleet: Fleet) -> None:
     before = fleet.saves()
     fleet.role("node", "--limit=node1,node3").failed(OTHER)

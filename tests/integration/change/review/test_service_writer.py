@@ -44,7 +44,7 @@ def writers(site: Site, *options: str) -> list[tuple[str, str, bool]]:
             for entry in own for host in entry["hosts"]]
 
 
-@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
+@pytest.mark.parametrize("way", ["role", "apply"])
 def test_both_directions(stack: ExitStack, tmp_path: Path, way: str) -> None:
     site = Site(stack, tmp_path, way)
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
@@ -76,7 +76,6 @@ def test_tags_change_no_writer(stack: ExitStack, tmp_path: Path) -> None:
     assert not writers(site, "--skip-tags=kube_nat")
 
 
-@pytest.mark.ci
 def test_a_review_beside_kube_proxy_in_another_mode_refuses_no_loss(tmp_path: Path, stack: ExitStack) -> None:
     site = Site(stack, tmp_path, "role")
     pages = {"/configz": '{"kubeproxy.config.k8s.io": {}}', "/proxyMode": "nftables", "/metrics": ""}

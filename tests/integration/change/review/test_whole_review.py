@@ -95,7 +95,7 @@ def machine(tmp_path):
 
 
 @pytest.mark.seeded
-@pytest.mark.parametrize("seed", [pytest.param(0, marks=pytest.mark.ci), *range(1, sample_size(1, 5))])
+@pytest.mark.parametrize("seed", [0, *range(1, sample_size(1, 5))])
 def test_a_pinned_write_changes_exactly_what_its_review_has_shown(machine, seed):
     chance = random.Random(seed)
     for number in range(sample_size(3, 10)):
