@@ -20,6 +20,8 @@ from support.harness.systemd_machine import SITE, SystemdMachine, systemd_machin
 from support.harness.waiting import wait_until
 from support.samples.guarded import OLD, run
 
+pytestmark = pytest.mark.usefixtures("real_check")
+
 MUTE = 'exec "$REAL" "$@" >/dev/null 2>&1'
 REFUSAL = "a guard could not roll this node back"
 #: Runs a command from the archive, as a module does.
@@ -52,22 +54,22 @@ def persist(agent: Agent, shims: Shims, **arguments: Any) -> dict[str, Any]:
                              environment={**shims.environment, "PYTHONPATH": str(SITE)}, **arguments)
 
 
-@pytest.mark.sampled(every=5)
-@pytest.mark.parametrize(("tool", "script", "has_rules", "cause"), [
-    ("iptables-save", 'echo "Permission denied" >&2; exit 4', False, "Permission denied"),
-    ("iptables-save", MUTE, False, "iptables-save"),
-    ("nft", MUTE, False, "a working command nft"),
-    ("iptables-save", '"$REAL" "$@" | grep -v "^-A"; exit', True, "the jump from"),
-    ("iptables-save", "kill -9 $PPID", False, "exit code -9")], ids=["denied", "mute", "nft", "no rules", "killed"])
-def test_no_guard_is_armed_if_the_agent_cannot_read(nft_agent: Agent, shims: Shims, tool: str, script: str,
-                                                    has_rules: bool, cause: str) -> None:
-    if has_rules:
-        run(nft_agent, **OLD, guard=None)
-    in_check(shims, tool, script)
-    result = nft_agent.guard("armed", "run-1", environment=shims.environment)
-    assert result["failed"] and REFUSAL in result["msg"] and cause in result["msg"]
-    assert not (nft_agent.folder / "guard").exists() and not nft_agent.timer_processes()
-    in_check(shims, tool, "true")
+@pytest.mark.usefixtures("real_timer")
+@pytest.mark.slow
+def test_no_guard_is_armed_if_the_agent_cannot_read(nft_agent: Agent, shims: Shims) -> None:
+    def check_refusal(tool: str, script: str, cause: str) -> None:
+        in_check(shims, tool, script)
+        result = nft_agent.guard("armed", "run-1", environment=shims.environment)
+        assert result["failed"] and REFUSAL in result["msg"] and cause in result["msg"]
+        assert not (nft_agent.folder / "guard").exists() and not nft_agent.timer_processes()
+        in_check(shims, tool, "true")
+
+    check_refusal("iptables-save", 'echo "Permission denied" >&2; exit 4', "Permission denied")
+    check_refusal("iptables-save", MUTE, "iptables-save")
+    check_refusal("nft", MUTE, "a working command nft")
+    check_refusal("iptables-save", "kill -9 $PPID", "exit code -9")
+    run(nft_agent, **OLD, guard=None)
+    check_refusal("iptables-save", '"$REAL" "$@" | grep -v "^-A"; exit', "the jump from")
     nft_agent.armed(environment=shims.environment)
 
 

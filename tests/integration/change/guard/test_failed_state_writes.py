@@ -16,7 +16,6 @@ import shutil
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import agent_check, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import FleetRuns
@@ -26,7 +25,8 @@ from support.harness.node import node
 OLD, NEW = "10.244.1.5", "10.244.1.6"
 #: Only one write fails; all fail from then on that need space; all fail from then on.
 ONCE, FULL, READ_ONLY = "once", "full", "read-only"
-FAULTS = pytest.mark.parametrize("fault", [FULL, ONCE, READ_ONLY])
+#: One case lets one of so many writes fail.
+_STRIDE = 4
 
 
 class Disk:
@@ -119,14 +119,12 @@ ACTIONS = {
 
 
 @pytest.mark.slow
-@FAULTS
-@pytest.mark.parametrize("first", [1, 2], ids=["odd writes", "even writes"])
+@pytest.mark.seeded(cases=5)
+@pytest.mark.parametrize("fault", [FULL, ONCE, READ_ONLY])
+@pytest.mark.parametrize("first", range(1, _STRIDE + 1))
 @pytest.mark.parametrize("action", ["rollback", "apply", "failed probe", "no guard"])
-def test_the_result_is_what_the_node_has_and_a_flush_heals(tmp_path, monkeypatch, action, first, fault):
-    monkeypatch.setattr(timer, "start", lambda *_arguments: None)
-    # Each round has a new state directory. Only the process of the agent is left out, not the record of its check.
-    monkeypatch.setattr(agent_check, "_problem", lambda *_arguments: "")
-    for number in itertools.count(first, 2):
+def test_the_result_is_what_the_node_has_and_a_flush_heals(tmp_path, action, first, fault):
+    for number in itertools.count(first, _STRIDE):
         shutil.rmtree(tmp_path / "state", ignore_errors=True)
         with node() as host:
             agent = Agent(host, tmp_path)

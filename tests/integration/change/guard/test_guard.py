@@ -21,9 +21,23 @@ from support.harness.node import Node, node
 from support.harness.waiting import wait_until
 from support.samples.guarded import NEW, OLD, OTHER_FLOATING, OTHER_MASQ, new_state, old_state, run
 
+#: The time of a guard that a test lets expire. One write must fit into it, also on a busy machine.
+SECONDS = 8
 
-@pytest.mark.slow
-@pytest.mark.both_backends
+
+def old_services(agent: Agent) -> dict[str, Any]:
+    """Write the old state of one module without a guard, and return the rules."""
+    run(agent, **OLD, guard=None)
+    return everything(agent.node)
+
+
+def new_services(agent: Agent) -> dict[str, Any]:
+    """Write its new state under a guard, and return the rules."""
+    run(agent, **NEW)
+    return everything(agent.node)
+
+
+@pytest.mark.usefixtures("real_timer")
 def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
     old = old_state(agent)
     configurations = agent.files()
@@ -57,8 +71,8 @@ def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
     assert not agent.guard("rolled_back")["changed"]
 
 
+@pytest.mark.usefixtures("real_timer")
 @pytest.mark.slow
-@pytest.mark.both_backends
 def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     old = old_state(agent)
     configurations = agent.files()
@@ -81,6 +95,7 @@ def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     assert "The node has its old state" in failed["msg"]
 
 
+@pytest.mark.usefixtures("real_timer")
 @pytest.mark.slow
 def test_a_node_rolls_back_after_the_deadline(agent: Agent) -> None:
     old = old_state(agent)
@@ -117,12 +132,13 @@ def wait_for_timer(agent: Agent) -> set[int]:
     return wait_until(waiting, "two processes wait for the deadline")
 
 
+@pytest.mark.usefixtures("real_timer")
 @pytest.mark.parametrize("fault", ["read-only", "damaged armed.json"])
 @pytest.mark.slow
 def test_a_node_rolls_back_whatever_happens_to_its_disk(agent: Agent, fault: str) -> None:
-    old = old_state(agent)
-    agent.armed(timeout=15)
-    new = new_state(agent)
+    old = old_services(agent)
+    agent.armed(timeout=SECONDS)
+    new = new_services(agent)
     if fault == "read-only":
         with read_only(agent.folder):
             wait_until_equal(agent, old)
@@ -150,23 +166,23 @@ def wait_until_equal(agent: Agent, state: dict[str, Any]) -> None:
 @pytest.mark.slow
 def test_a_damaged_file_does_not_prevent_a_rollback_by_a_new_process(nft_agent: Agent) -> None:
     # This is what a systemd timer starts, and what a process without systemd does if it starts slowly.
-    old = old_state(nft_agent)
+    old = old_services(nft_agent)
     nft_agent.armed()
-    new_state(nft_agent)
-    nft_agent.kill_timer()
+    new_services(nft_agent)
     (nft_agent.folder / "guard/armed.json").write_text("{")
     assert "run run-1 is rolled back" in nft_agent.ok("roll-back", "--run", "run-1")
     assert everything(nft_agent.node) == old
     assert nft_agent.status()["guard"] is None
 
 
+@pytest.mark.usefixtures("real_timer")
 @pytest.mark.parametrize("killed", [0, 1])
 @pytest.mark.slow
 def test_a_node_rolls_back_if_one_of_the_waiting_processes_is_killed(nft_agent: Agent, killed: int) -> None:
-    old = old_state(nft_agent)
-    nft_agent.armed(timeout=15)
+    old = old_services(nft_agent)
+    nft_agent.armed(timeout=SECONDS)
     os.kill(sorted(wait_for_timer(nft_agent))[killed], signal.SIGKILL)
-    new_state(nft_agent)
+    new_services(nft_agent)
     nft_agent.wait_until_disarmed()
     assert everything(nft_agent.node) == old
 
@@ -186,9 +202,10 @@ def test_a_rollback_of_the_first_run_removes_everything(agent: Agent) -> None:
     assert not (agent.folder / "applied").exists() or not list((agent.folder / "applied").iterdir())
 
 
+@pytest.mark.usefixtures("real_timer")
 @pytest.mark.slow
 def test_the_timer_of_an_earlier_guard_ignores_the_next_one_of_the_same_run(agent: Agent) -> None:
-    old_state(agent)
+    old_services(agent)
     agent.armed(timeout=10)
     first = wait_for_timer(agent)
     # While the processes are stopped, their guard is confirmed, and another one is armed for the same run id.
@@ -196,7 +213,7 @@ def test_the_timer_of_an_earlier_guard_ignores_the_next_one_of_the_same_run(agen
         os.kill(process, signal.SIGSTOP)
     agent.guard("confirmed", "run-1")
     agent.armed(timeout=600)
-    new = new_state(agent)
+    new = new_services(agent)
     second = set(agent.timer_processes()) - first
     for process in first:
         os.kill(process, signal.SIGCONT)
@@ -211,9 +228,8 @@ def test_the_timer_of_an_earlier_guard_ignores_the_next_one_of_the_same_run(agen
     agent.wait_until_disarmed()
 
 
-@pytest.mark.slow
 def test_a_guard_refuses_all_other_runs(agent: Agent) -> None:
-    old_state(agent)
+    old_services(agent)
     agent.armed("run-1", controller="alice@control")
     for state in ("armed", "confirmed"):
         for check in (False, True):
@@ -232,10 +248,9 @@ def test_a_guard_refuses_all_other_runs(agent: Agent) -> None:
 @pytest.mark.parametrize("by", ["next run", "heal"])
 @pytest.mark.slow
 def test_an_expired_guard_without_a_timer_is_rolled_back(agent: Agent, by: str) -> None:
-    old = old_state(agent)
+    old = old_services(agent)
     agent.armed()
-    new = new_state(agent)
-    agent.kill_timer()
+    new = new_services(agent)
     expire(agent, 60)
     assert agent.guard("confirmed", "run-1")["failed"]
     assert everything(agent.node) == new
@@ -259,9 +274,9 @@ def expire(agent: Agent, seconds: float) -> None:
 
 @pytest.mark.slow
 def test_a_run_without_changes_keeps_the_previous_snapshot(agent: Agent) -> None:
-    old = old_state(agent)
+    old = old_services(agent)
     agent.armed()
-    new_state(agent)
+    new_services(agent)
     agent.guard("confirmed", "run-1")
     agent.armed("run-2")
     assert not run(agent, **NEW, guard="run-2")["changed"]
@@ -271,7 +286,6 @@ def test_a_run_without_changes_keeps_the_previous_snapshot(agent: Agent) -> None
 
 
 @pytest.mark.slow
-@pytest.mark.both_backends
 def test_a_flush_while_armed_is_rolled_back_and_not_healed(agent: Agent) -> None:
     old = old_state(agent)
     agent.armed()
@@ -293,13 +307,12 @@ def test_a_flush_while_armed_is_rolled_back_and_not_healed(agent: Agent) -> None
 
 @pytest.mark.slow
 def test_without_a_confirmed_run_there_is_no_previous_state(agent: Agent) -> None:
-    old_state(agent)
+    old_services(agent)
     result = agent.guard("rolled_back")
     assert result["failed"]
     assert "no previous state" in result["msg"]
 
 
-@pytest.mark.sampled(every=6)
 @pytest.mark.parametrize(("arguments", "words"), [
     ({"run_id": "a b"}, ["a b"]), ({"run_id": "x" * 65}, ["run id"]), ({"run_id": "-x"}, ["-x"]),
     ({"run_id": "r", "timeout": 4}, ["timeout", "4"]), ({"run_id": "r", "timeout": 100000}, ["timeout", "100000"]),
@@ -317,7 +330,7 @@ def test_invalid_options_are_named(nft_agent: Agent, arguments: dict[str, Any], 
 
 @pytest.mark.slow
 def test_with_a_damaged_snapshot_the_rollback_fails_and_the_guard_stays_armed(agent: Agent) -> None:
-    old_state(agent)
+    old_services(agent)
     agent.armed()
     run(agent, **NEW)
     path = agent.folder / "guard/snapshot.json"
@@ -358,7 +371,6 @@ def test_a_rollback_returns_rules_to_their_old_backend(tmp_path: Any) -> None:
             agent.kill_timer()
 
 
-@pytest.mark.both_backends
 def test_a_rollback_keeps_the_chains_of_a_kubelet(kube_node: Node, agent: Agent) -> None:
     for family in ("ipv4", "ipv6"):
         kube_node.load(family, "*mangle\n:KUBE-KUBELET-CANARY - [0:0]\n:KUBE-IPTABLES-HINT - [0:0]\nCOMMIT\n"

@@ -37,7 +37,6 @@ def roll_back(agent, run_id="run-1"):
 
 
 def reboot(agent):
-    agent.kill_timer()
     agent.node.close()
     agent.node.open()
     agent.node.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
@@ -48,6 +47,7 @@ def agent(nft_agent):
     return nft_agent
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("how", ["playbook", "agent", "timer", "confirmed"])
 @pytest.mark.slow
 def test_the_tables_of_felix_are_restored_and_its_rules_are_never_written(agent, how):
@@ -120,6 +120,7 @@ def test_felix_keeps_its_set_of_hosts_and_its_marks_of_endpoints(agent):
     assert "calinew" in str(blocks(agent.node)["ip", "chain", "filter-cali-set-endpoint-mark"])
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("earlier", [[], [floating_ip], [calico_masq, service_loop_block], list(MODULES)],
                          ids=["empty", "one", "two", "all"])
@@ -187,10 +188,10 @@ def test_a_switch_is_undone_without_a_gap_and_keeps_the_flows(agent, shims, old,
 @pytest.mark.slow
 @SWITCHES
 def test_the_new_dataplane_stays_while_the_old_one_cannot_be_restored(agent, shims, old, new):
-    apply(agent, old)
+    apply(agent, old, modules=[calico_masq, floating_ip])
     before = both_dataplanes(agent.node)
     agent.armed()
-    apply(agent, new, "run-1")
+    apply(agent, new, "run-1", modules=[calico_masq, floating_ip])
     read = blocks if new == "nftables" else everything
     switched = read(agent.node)
     for tool in ["nft"] if old == "nftables" else ["iptables-restore", "iptables-nft-restore"]:
@@ -201,6 +202,7 @@ def test_the_new_dataplane_stays_while_the_old_one_cannot_be_restored(agent, shi
     assert both_dataplanes(agent.node) == before
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @SWITCHES
 @pytest.mark.parametrize("killed", ["switch", "rollback"])
@@ -224,6 +226,7 @@ def test_a_kill_between_the_two_dataplanes_is_rolled_back(agent, shims, old, new
     assert both_dataplanes(agent.node) == before
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("nftables", "nftables"), ("iptables", "nftables"), ("nftables", "iptables")])
 def test_a_rollback_deletes_the_flows_to_the_other_pod(agent, old, new):

@@ -38,8 +38,7 @@ def test_a_jump_forward_does_not_end_a_guard(nft_agent, monkeypatch):
 def test_a_jump_back_does_not_extend_a_guard(nft_agent, monkeypatch):
     run(nft_agent, **OLD, guard=None)
     old = everything(nft_agent.node)
-    nft_agent.armed(timeout=15)
-    nft_agent.kill_timer()
+    nft_agent.armed(timeout=8)
     run(nft_agent, **NEW)
     deadline = guard.read_armed(nft_agent.state).deadline
     jump(monkeypatch, -100)

@@ -29,18 +29,17 @@ from support.harness.waiting import wait_until
 from support.samples.builders import endpoint_slice, service
 from support.samples.guarded import OTHER_MASQ
 
-SIZE = 150
 
-
-def cluster(pods: str, size: int = SIZE) -> dict[str, Any]:
-    """Return so many services that writing them takes a while."""
+def cluster(pods: str, size: int) -> dict[str, Any]:
     names = [f"s{number}" for number in range(size)]
     return {"services": [service(name=name, clusterIP=f"10.96.0.{number + 1}") for number, name in enumerate(names)],
             "endpoint_slices": [endpoint_slice(f"{pods}.{number + 1}", name=name, service_name=name)
                                 for number, name in enumerate(names)]}
 
 
-OLD, NEW = cluster("10.244.1"), cluster("10.244.2", SIZE + 20)
+OLD, NEW = cluster("10.244.1", 2), cluster("10.244.2", 3)
+#: For a kill after some time: so many services that writing them takes a while.
+LARGE_OLD, LARGE_NEW = cluster("10.244.1", 150), cluster("10.244.2", 170)
 
 
 def start(action: Callable[[], object]) -> int:
@@ -68,15 +67,15 @@ def kill(group: int, after: float) -> bool:
     return True
 
 
-def prepare(agent: Agent) -> dict[str, Any]:
-    for module, arguments in ((kube_nat_chains, OLD), (calico_masq, MASQ)):
+def prepare(agent: Agent, services: dict[str, Any] = OLD) -> dict[str, Any]:
+    for module, arguments in ((kube_nat_chains, services), (calico_masq, MASQ)):
         result = agent.node.module(module=module, **arguments, **agent.options, backend=agent.node.backend)
         assert not result.get("failed"), result["msg"]
     return everything(agent.node)
 
 
-def change(agent: Agent, **options: Any) -> None:
-    for module, arguments in ((kube_nat_chains, NEW), (calico_masq, OTHER_MASQ)):
+def change(agent: Agent, services: dict[str, Any] = NEW, **options: Any) -> None:
+    for module, arguments in ((kube_nat_chains, services), (calico_masq, OTHER_MASQ)):
         agent.node.module(module=module, **arguments, **agent.options, guard="run-1", **options)
 
 
@@ -100,6 +99,7 @@ def assert_no_guard_files(agent: Agent) -> None:
         "guard/runs.json", "guard/places.json"}
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.both_backends
 @pytest.mark.parametrize("tool", ["iptables", "ipset"])
@@ -122,17 +122,16 @@ def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shi
 
 
 @pytest.mark.both_backends
-@pytest.mark.parametrize("part", range(0, 8, 8 // sample_size(4, 8)))
+@pytest.mark.parametrize("part", [3, 0, 1, 2, 4, 5, 6, 7])
 @pytest.mark.slow
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=2)
 @pytest.mark.new_processes
 def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
-    """Kill the timer first, then the whole process group of the rollback."""
-    old = prepare(agent)
+    """Kill the whole process group of the rollback. No timer is left."""
+    old = prepare(agent, LARGE_OLD)
     configurations = applied(agent)
     agent.armed()
-    change(agent)
-    agent.kill_timer()
+    change(agent, LARGE_NEW)
     group = start(lambda: agent.run("roll-back", "--run", "run-1"))
     kill(group, part * 0.1 + random.Random(part).random() * 0.1)
     agent.ok("restore")
@@ -153,15 +152,12 @@ def hold_restore(shims: Shims, backend: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("killed", ["parent", "child"])
-@pytest.mark.sampled(every=2)
 def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent, shims: Shims, killed: str) -> None:
     old = prepare(agent)
     agent.armed()
     change(agent)
-    agent.kill_timer()
     hold_restore(shims, agent.node.backend)
-    with subprocess.Popen(["ip", "netns", "exec", agent.node.name, "python3", "-I", "-S", str(agent.sent),
-                           "--state-dir", str(agent.folder), "roll-back", "--run", "run-1"], stderr=subprocess.PIPE,
+    with subprocess.Popen(agent.command("roll-back", "--run", "run-1"), stderr=subprocess.PIPE,
                           env={**os.environ, **shims.environment}) as process:
         wait_until((shims.folder / "started").exists, "the rollback writes")
         os.kill(process.pid if killed == "parent" else children(process.pid)[0], signal.SIGKILL)
@@ -173,16 +169,16 @@ def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent,
     assert everything(agent.node) == old
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@pytest.mark.parametrize("part", range(6))
+@pytest.mark.parametrize("part", [1, 0, 2, 3, 4, 5])
 def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part: int) -> None:
     agent = nft_agent
-    old = prepare(agent)
+    old = prepare(agent, LARGE_OLD)
     configurations = applied(agent)
     agent.armed()
-    change(agent)
+    change(agent, LARGE_NEW)
     new = everything(agent.node)
-    agent.kill_timer()
     kill(start(lambda: agent.guard("confirmed", "run-1")), part * 0.02)
     agent.ok("restore")
     now = everything(agent.node)
@@ -192,15 +188,15 @@ def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part:
     assert_no_guard_files(agent)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("part", range(4))
-@pytest.mark.sampled(every=4)
 def test_a_killed_rollback_of_a_confirmed_run_is_finished(nft_agent: Agent, part: int) -> None:
     agent = nft_agent
-    old = prepare(agent)
+    old = prepare(agent, LARGE_OLD)
     configurations = applied(agent)
     agent.armed()
-    change(agent)
+    change(agent, LARGE_NEW)
     new = everything(agent.node)
     agent.guard("confirmed", "run-1")
     kill(start(lambda: agent.guard("rolled_back")), 0.15 + part * 0.1)
@@ -255,11 +251,12 @@ def steps_until(limit: int, action: Callable[[], object], monkeypatch: pytest.Mo
     return count
 
 
-@pytest.mark.parametrize("how", ["restore", "heal", "confirm again", "another run"])
-@pytest.mark.sampled(every=4)
+@pytest.mark.seeded
+@pytest.mark.parametrize("shift", range(sample_size(1, 4)))
 @pytest.mark.slow
 def test_a_confirmation_that_was_killed_before_any_step_is_finished(
-        nft_agent: Agent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
+        nft_agent: Agent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, shift: int) -> None:
+    """The four programs that finish it take turns."""
     from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import confirm as confirmation
     from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
 
@@ -287,6 +284,7 @@ def test_a_confirmation_that_was_killed_before_any_step_is_finished(
         shutil.rmtree(agent.folder)
         shutil.copytree(kept, agent.folder)
         assert steps_until(limit, confirm, monkeypatch) == limit + 1
+        how = ("restore", "heal", "confirm again", "another run")[(limit + shift) % 4]
         if how == "confirm again":
             assert not agent.guard("confirmed", "run-1").get("failed")
         elif how == "another run":
@@ -317,13 +315,12 @@ def test_the_files_of_a_rollback_that_was_killed_at_its_end_are_removed(nft_agen
 @pytest.mark.slow
 def test_arming_that_was_killed_before_any_step_leaves_no_guard_or_a_complete_one(
         nft_agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
-    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import arming, timer
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import arming
 
     agent = nft_agent
     old = prepare(agent)
     configurations = applied(agent)
     agent.install()
-    monkeypatch.setattr(timer, "start", lambda *_arguments: None)
 
     def arm(limit: int) -> None:
         steps_until(limit, lambda: arming.arm(agent.state, "run-1", 5, str(agent.sent), "tests", 10), monkeypatch)

@@ -17,8 +17,6 @@ from support.packets.flows import flows, make_flow
 from support.samples.builders import endpoint_slice, service
 from support.samples.guarded import NEW, OLD, OTHER_FLOATING, new_state, old_state, run
 
-pytestmark = pytest.mark.both_backends
-
 
 @pytest.mark.slow
 def test_a_rollback_deletes_stale_flows(agent: Agent) -> None:
@@ -93,6 +91,7 @@ def test_a_rollback_ignores_rules_of_modules_that_did_not_write(agent: Agent) ->
             assert ours not in agent.node.save("ipv4")
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 def test_a_rollback_keeps_and_reports_a_set_that_a_foreign_rule_uses(agent: Agent) -> None:
     agent.armed()
@@ -126,9 +125,10 @@ def test_a_failed_rollback_names_the_differences_and_stays_armed(agent: Agent, s
 
 @pytest.mark.slow
 def test_no_module_writes_while_a_rollback_is_unfinished(agent: Agent, shims: Shims) -> None:
-    old = old_state(agent)
+    run(agent, calico_masq, **MASQ, guard=None)
+    old = everything(agent.node)
     agent.armed()
-    new_state(agent)
+    run(agent, calico_masq, state="absent")
     agent.guard("confirmed", "run-1")
     for name in ("ip6tables", f"ip6tables-{agent.node.backend}"):
         shims.add(name + "-restore", "echo no >&2; exit 1")

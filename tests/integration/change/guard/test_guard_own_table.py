@@ -24,11 +24,6 @@ def site(nft_agent):
         yield addressed
 
 
-def arm(site):
-    site.agent.armed()
-    site.agent.kill_timer()
-
-
 def roll_back(site):
     predicted = site.agent.guard("rolled_back", "run-1", check=True)
     result = site.agent.guard("rolled_back", "run-1")
@@ -40,7 +35,7 @@ def roll_back(site):
 def test_a_removed_entry_comes_back_but_not_for_another_pod(site):
     site.start_pod("billing/job", "10.244.1.8")
     site.write_all()
-    arm(site)
+    site.agent.armed()
     site.run(floating_ip, mappings=[], allow_empty=True, guard="run-1")
     site.run(egress_nat, entries=[], guard="run-1")
     assert (site.tables(), site.announcements()) == ("", [])
@@ -59,7 +54,7 @@ def test_a_removed_entry_comes_back_but_not_for_another_pod(site):
 @pytest.mark.slow
 @pytest.mark.parametrize("has_felix", [False, True])
 def test_the_first_entries_leave_nothing_also_beside_a_felix_that_has_started(site, tmp_path, has_felix):
-    arm(site)
+    site.agent.armed()
     site.write_all(guard="run-1")
     with running("calico-node" if has_felix else "other", site.node, tmp_path):
         assert bool(roll_back(site)["not_restored"]) == has_felix
@@ -71,7 +66,7 @@ def test_the_first_entries_leave_nothing_also_beside_a_felix_that_has_started(si
                                                    (OPEN, MAPPING, ["ipv4 nat", "ipv4 nodenet"])])
 def test_the_place_that_gets_a_floating_ip_back_is_written_first(site, old, new, order):
     site.run(floating_ip, mappings=[{**old, "internal": MAIL}])
-    arm(site)
+    site.agent.armed()
     site.run(floating_ip, mappings=[{**new, "internal": MAIL}], guard="run-1")
     assert roll_back(site)["restored"] == order
     assert site.is_open(25) and site.is_open(8080) == (old is OPEN)
@@ -80,7 +75,7 @@ def test_the_place_that_gets_a_floating_ip_back_is_written_first(site, old, new,
 @pytest.mark.slow
 def test_the_part_of_a_module_that_did_not_write_stays(site):
     site.write_all()
-    arm(site)
+    site.agent.armed()
     site.run(egress_nat, entries=[{**ENTRY, "to": ["203.0.113.0/24"]}], guard="run-1")
     # The service would restore the chain, and the rollback would start one that was killed.
     with locked(site.agent.state, None):
@@ -93,7 +88,7 @@ def test_the_part_of_a_module_that_did_not_write_stays(site):
 @pytest.mark.slow
 def test_a_reboot_under_the_guard_restores_the_parts_that_no_configuration_has(site):
     site.write_all(remember=False)
-    arm(site)
+    site.agent.armed()
     site.node.exec("nft", "flush ruleset")
     site.masquerade()
     site.agent.ok("restore")
@@ -102,7 +97,7 @@ def test_a_reboot_under_the_guard_restores_the_parts_that_no_configuration_has(s
 
 @pytest.mark.slow
 def test_the_snapshot_of_an_earlier_release_had_no_table(site):
-    arm(site)
+    site.agent.armed()
     site.write_all(guard="run-1")
     path = site.agent.folder / "guard/snapshot.json"
     old = {key: value for key, value in json.loads(path.read_text()).items() if key not in ("nodenet", "pods")}

@@ -37,8 +37,9 @@ def roll_back(agent, **arguments):
     return result
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
 @pytest.mark.both_backends
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize("is_confirmed", [False, True])
 @pytest.mark.parametrize(("module", "old", "new", "target"), [
     (kube_nat_chains, OLD, NEW, "KUBE-MARK-MASQ"), (floating_ip, FLOATING, OTHER_FLOATING, "cali-PREROUTING")])
@@ -113,6 +114,7 @@ def test_the_rules_of_felix_in_a_chain_that_a_run_only_creates_stay(nft_agent):
     assert "-i calinew" in everything(nft_agent.node)["ipv4"]
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["timer", "restore", "module"])
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
@@ -124,7 +126,6 @@ def test_a_guard_leaves_the_rules_of_a_program_that_has_started(nft_agent, tmp_p
     for module, old, _new in modules.values():
         run(agent, module, **old, guard=None)
     agent.armed()
-    agent.kill_timer()
     for module, _old, new in modules.values():
         run(agent, module, **new)
     with running(program, agent.node, tmp_path):

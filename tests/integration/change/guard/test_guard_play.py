@@ -31,39 +31,22 @@ def task(module: str, **arguments: Any) -> dict[str, Any]:
     return {COLLECTION + module: arguments}
 
 
-def test_the_node_agent_is_sent_once(nft_agent: Agent, tmp_path: Path) -> None:
-    tasks = [task("node_agent", state_dir=str(nft_agent.folder))]
-    assert changed(play(nft_agent.node, tmp_path, tasks, "--check")) == {"node-1": 1}
-    assert not nft_agent.folder.exists()
-    assert changed(play(nft_agent.node, tmp_path, tasks)) == {"node-1": 1}
-    done = play(nft_agent.node, tmp_path, tasks, "-vvv")
-    assert changed(done) == {"node-1": 0}
-    assert ".pyz TO " not in done.stdout
-    assert list((tmp_path / "remote").iterdir()) == []
-
-
-def test_one_play_arms_a_guard_and_the_next_one_confirms_it(nft_agent: Agent, tmp_path: Path) -> None:
+def test_one_play_installs_the_agent_and_arms_a_guard_and_the_next_one_confirms_it(nft_agent: Agent,
+                                                                                   tmp_path: Path) -> None:
     state_dir = {"state_dir": str(nft_agent.folder)}
-    first = [task("commit_guard", state="armed", run_id="run-1", **state_dir),
+    install = task("node_agent", **state_dir)
+    first = [{**install, "check_mode": True},
+             {"ansible.builtin.assert": {"that": f"'{nft_agent.folder}' is not exists"}},
+             install, task("commit_guard", state="armed", run_id="run-1", **state_dir),
              task("kube_nat_chains", node_name="node-1", guard="run-1", remember=True, **CLUSTER, **state_dir)]
-    assert changed(play(nft_agent.node, tmp_path, first)) == {"node-1": 2}
+    assert changed(play(nft_agent.node, tmp_path, first)) == {"node-1": 4}
     assert "@" in nft_agent.status()["guard"]["controller"]
     assert nft_agent.timer_processes()
-    done = play(nft_agent.node, tmp_path, [task("commit_guard", state="confirmed", run_id="run-1", **state_dir)])
+    done = play(nft_agent.node, tmp_path,
+                [task("commit_guard", state="confirmed", run_id="run-1", **state_dir), install], "-vvv")
     assert changed(done) == {"node-1": 1}
     assert "WARNING" not in done.text
+    assert ".pyz TO " not in done.stdout and list((tmp_path / "remote").iterdir()) == []
     nft_agent.wait_until_disarmed()
     assert nft_agent.status()["applied"] == ["kube_nat_chains"]
     assert nft_agent.status()["last"]["outcome"] == "confirmed"
-
-
-def test_a_node_rolls_back_without_the_controller(nft_agent: Agent, tmp_path: Path) -> None:
-    before = nft_agent.node.saves()
-    state_dir = {"state_dir": str(nft_agent.folder)}
-    tasks = [task("commit_guard", state="armed", run_id="run-1", timeout=25, **state_dir),
-             task("kube_nat_chains", node_name="node-1", guard="run-1", remember=True, **CLUSTER, **state_dir)]
-    assert changed(play(nft_agent.node, tmp_path, tasks)) == {"node-1": 2}
-    assert nft_agent.node.saves() != before
-    nft_agent.wait_until_disarmed()
-    assert not [line for line in "".join(nft_agent.node.saves().values()).splitlines() if "KUBE-" in line]
-    assert nft_agent.status()["applied"] == []

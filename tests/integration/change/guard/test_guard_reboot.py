@@ -18,8 +18,7 @@ from support.samples.guarded import NEW, OLD, new_state, run
 
 @contextmanager
 def rebooted(agent: Agent) -> Iterator[Node]:
-    """Stop the timer of the guard, and return a node that has its interface but no rules."""
-    agent.kill_timer()
+    """Return a node that has its interface but no rules."""
     with node(agent.node.backend) as fresh:
         fresh.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
         yield fresh

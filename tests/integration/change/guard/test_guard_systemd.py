@@ -11,14 +11,13 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import timer
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import commit_guard
 from support.fakes.shims import Shims
 from support.harness.agent import Agent
 from support.samples.guarded import NEW, OLD, run
 
 
 @pytest.fixture
-def units(tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch) -> Path:
+def units(tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch, real_timer: None) -> Path:
     """A folder for units, and systemd tools that log their arguments. systemd has started 2 seconds after the boot."""
     for name in ("systemd-run", "systemctl"):
         (shims.folder / name).write_text(f'#!/bin/sh\necho "{name} $@" >>{shims.folder}/log\n'
@@ -26,12 +25,9 @@ def units(tmp_path: Path, shims: Shims, monkeypatch: pytest.MonkeyPatch) -> Path
         (shims.folder / name).chmod(0o755)
     monkeypatch.setattr(timer, "_UNITS", str(tmp_path / "units"))
     monkeypatch.setattr(timer, "available_timer", lambda: timer.SYSTEMD)
-    # These tools start no agent. test_agent_check.py has that check under a real systemd.
-    monkeypatch.setattr(commit_guard, "check_guard", lambda *_arguments: None)
     return tmp_path / "units"
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("end", ["confirmed", "rolled_back"])
 def test_the_timer_and_the_boot_unit_exist_while_the_guard_is_armed(nft_agent: Agent, shims: Shims, units: Path,
                                                                     end: str) -> None:

@@ -36,7 +36,6 @@ def has_rules(agent, state, module=kube_nat_chains):
 
 def write(agent, run_id, state, module=kube_nat_chains, is_confirmed=True):
     agent.armed(run_id)
-    agent.kill_timer()
     run(agent, module, **state, guard=run_id)
     if is_confirmed:
         agent.guard("confirmed", run_id)
@@ -64,7 +63,8 @@ def by_timer(agent):
     agent.run_timer()
 
 
-@pytest.mark.sampled(every=13)
+@pytest.mark.seeded(cases=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("first_rollback", [after_confirmation, by_controller, by_timer])
 @pytest.mark.parametrize("takeover", [True, False])
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
@@ -131,6 +131,7 @@ def test_the_run_before_stays_undoable_and_its_rules_do_not_come_back(nft_agent,
     assert {outcome for outcome, _has_snapshot in outcomes(agent).values()} == {"rolled_back"}
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_confirmed", [True, False])
 def test_later_runs_of_other_modules_keep_the_run_undoable(nft_agent, tmp_path, is_confirmed):

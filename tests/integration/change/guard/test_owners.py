@@ -77,7 +77,8 @@ def by_healing(agent, *_run):
 WAYS = [by_rollback, by_rollback_without_id, by_failed_batch, by_expired_guard, by_removal, by_healing, by_module]
 
 
-@pytest.mark.sampled(every=19)
+@pytest.mark.seeded(cases=8)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("has_started_since", [False, True])
 @pytest.mark.parametrize("dataplane", ["nftables", "iptables"])
@@ -90,7 +91,6 @@ def test_no_way_changes_the_rules_of_a_running_program(nft_agent, tmp_path, prog
         if not has_started_since:
             stack.enter_context(running(program, agent.node, tmp_path))
         agent.armed()
-        agent.kill_timer()
         # Beside the program, a run can only store the options of its rules.
         run(agent, module, **(new if has_started_since else old))
         if has_started_since:
@@ -101,6 +101,7 @@ def test_no_way_changes_the_rules_of_a_running_program(nft_agent, tmp_path, prog
         assert all_rules(agent.node) == before
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_started_since", [False, True])
 @pytest.mark.parametrize("mode", ["nftables", "iptables"])
@@ -123,7 +124,6 @@ def test_the_follower_changes_no_rules_of_kube_proxy(nft_agent, tmp_path, mode, 
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 @pytest.mark.parametrize(("has_restarted", "takeover", "is_restored"), [
     (False, False, True), (True, False, False), (True, True, True)])
 def test_the_takeover_of_a_run_covers_its_rollback_beside_the_same_process(nft_agent, tmp_path, has_restarted, takeover,
@@ -154,7 +154,8 @@ def second_process(program, agent, folder):
     return running(program, agent.node, folder / "second")
 
 
-@pytest.mark.sampled(every=13)
+@pytest.mark.seeded(cases=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [by_expired_guard, by_failed_batch, on_the_console])
 @pytest.mark.parametrize("has_restarted", [True, False], ids=["restart", "probe"])
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
@@ -167,7 +168,6 @@ def test_the_guard_of_a_takeover_restores_beside_any_process(nft_agent, tmp_path
     with ExitStack() as stack:
         stack.enter_context(running(program, agent.node, tmp_path))
         agent.armed()
-        agent.kill_timer()
         run(agent, module, **new)
         if has_restarted:
             stack.close()
@@ -187,6 +187,7 @@ def test_a_readiness_probe_does_not_end_the_takeover_of_a_confirmed_run(nft_agen
     assert "cali" not in str(everything(agent.node))
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_run_before", [True, False])
 @pytest.mark.parametrize("program", PROGRAMS)
@@ -206,6 +207,7 @@ def test_sysctls_are_restored_after_a_restart_and_named_beside_a_new_program(nft
     assert ("sysctls" in not_restored) != has_run_before
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(("place", "is_named"), [
     ({"backend": "legacy"}, False), ({"backend": "nft"}, True), ({"mode": "nftables"}, True)])

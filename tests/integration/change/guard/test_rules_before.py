@@ -11,7 +11,7 @@ from support.drivers.calico import FLOATING, MASQ
 from support.samples.guarded import NEW, OLD, run
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_rules_count_whoever_has_written_them(nft_agent, tmp_path, dataplane):
     agent, other = nft_agent, str(tmp_path / "other")

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import runs
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.noted_runs import note_run, read_noted_runs
 
@@ -19,6 +20,7 @@ def arm(agent, run_id, **options):
     note_run(agent.state, run_id, {"marks": [f"edit of {run_id}"]})
 
 
+@pytest.mark.usefixtures("real_timer")
 def test_an_expired_guard_is_reported_once_and_its_change_is_remembered(nft_agent):
     agent = nft_agent
     arm(agent, "run-1", timeout=5)

@@ -26,7 +26,6 @@ def by_removal(agent):
     return run(agent, service_loop_block, guard=None, state="absent")["warnings"]
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("undo", [by_rollback, by_removal])
 def test_a_blocked_range_does_not_come_back(agent, undo, monkeypatch, tmp_path):
     node = agent.node

@@ -24,7 +24,6 @@ def confirmed(agent, run_id, *module, **options):
     return agent.guard("confirmed", run_id)["wrote"]
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("is_guarded", [True, False])
 def test_newer_objects_do_not_displace_the_last_change(nft_agent, is_guarded):
     agent = nft_agent
@@ -45,7 +44,7 @@ def test_newer_objects_do_not_displace_the_last_change(nft_agent, is_guarded):
     assert everything(agent.node) == before
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("is_confirmed", [True, False])
 def test_a_rollback_restores_no_rules_of_a_module_that_has_only_stored_options(nft_agent, tmp_path, is_confirmed):
     agent, other = nft_agent, {"state_dir": str(tmp_path / "other")}
@@ -81,7 +80,6 @@ def test_a_reboot_under_a_guard_does_not_bring_back_the_old_rules_of_kube_proxy(
     with running("kube-proxy", agent.node, tmp_path):
         agent.armed()
         run(agent, calico_masq, **MASQ)
-    agent.kill_timer()
     agent.node.exec("nft", "flush", "ruleset")
     agent.ok("restore")
     assert "KUBE-SERVICES" not in everything(agent.node)["ipv4"]
