@@ -15,12 +15,12 @@ POOL = {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"na
         "spec": {"cidr": "10.244.0.0/16", "natOutgoing": True}}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("state", "module", "arguments", "subject", "effect"), [
     ("masq-member-deleted", calico_masq, {"pools": [POOL]}, "pods of the pool default-ipv4-ippool to the outside",
      "masqueraded"),
     ("floating-ip", floating_ip, {"mappings": [], "enabled": True}, "floating IP 203.0.113.7", "untranslated")],
     ids=["masquerading", "floating-ip"])
-@pytest.mark.sampled(every=2)
 def test_recorded_nodes(nft_node, state, module, arguments, subject, effect):
     result = nft_node.run_module(module, {"saves": str(RECORDINGS / state / "node1"), "families": ["ipv4"],
                                           **arguments}, check=True)

@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import functools
 import socket
+import struct
 from contextlib import ExitStack
 from itertools import count
 
@@ -45,8 +47,8 @@ SERVICES = {"report": served("report", 1, "10.244.1.10"), "web": served("web", 2
 
 class TwoNodes:
     def __init__(self, stack, folder, kind):
-        self.network, self._stack, self._folder, self._kind = WindowNetwork(stack), stack, folder, kind
-        self._numbers = count()
+        self.network, self._folder, self._kind = WindowNetwork(stack), folder, kind
+        self._numbers, self._undo = count(), ExitStack()
         self.network.route({BALANCER: "node1", FLOATING: "node2"})
         self.write()
 
@@ -66,9 +68,12 @@ class TwoNodes:
             name: {**own, "backend": "nft", "state_dir": str(self._folder / host), "remember": True}
             for name, own in options.items()})
 
-    def write(self, **edits):
+    def write(self, only="", **edits):
         for host in NODES:
-            self.modules(host, **edits).results(check=False)
+            modules = self.modules(host, **edits)
+            if only:
+                modules.sent = {only: modules.sent[only]}
+            modules.results(check=False)
 
     def review(self, **edits):
         folder = self._folder / f"results{next(self._numbers)}"
@@ -80,13 +85,36 @@ class TwoNodes:
 
     def connect(self, client, address, times=1):
         for _time in range(times):
-            self._stack.enter_context(self.network.hosts[client].connect(address, 80))
+            connection = self._undo.enter_context(self.network.hosts[client].connect(address, 80))
+            # It sends nothing after its end, when the next test counts connections.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+    def insert_rule(self, host, *rule):
+        self.network.hosts[host].iptables("-I", *rule)
+        self._undo.callback(self.network.hosts[host].iptables, "-D", *rule)
+
+    def write_pools(self, pools):
+        self.write(only="calico_masq", pools=pools)
+        self._undo.callback(self.write, only="calico_masq")
+
+    def reset(self):
+        """Take back what a test has done."""
+        self._undo.close()
+        for host in NODES:
+            self.network.hosts[host].exec("conntrack", "--flush")
+
+
+@pytest.fixture(scope="module")
+def nodes_with(tmp_path_factory):
+    """Return the nodes with a dataplane. The tests share them."""
+    with ExitStack() as stack:
+        yield functools.cache(lambda kind: TwoNodes(stack, tmp_path_factory.mktemp(kind), kind))
 
 
 @pytest.fixture(params=["iptables", "nftables"])
-def nodes(request, tmp_path):
-    with ExitStack() as stack:
-        yield TwoNodes(stack, tmp_path, request.param)
+def nodes(request, nodes_with):
+    yield nodes_with(request.param)
+    nodes_with(request.param).reset()
 
 
 def uses(fleet):
@@ -97,6 +125,7 @@ def lines(fleet):
     return [effect.text for entry in fleet.entries for effect in entry.effects]
 
 
+@pytest.mark.seeded(cases=1)
 def test_losses_in_use_come_first_and_change_no_verdict(nodes):
     edits = {"idle": [], "web": [], "logs": [], "pools": POOLS[:1]}
     quiet = nodes.review(**edits)
@@ -108,7 +137,7 @@ def test_losses_in_use_come_first_and_change_no_verdict(nodes):
     nodes.connect("pod1-244", FAR[6], 3)
     with nodes.network.hosts["pod1-244"].new_socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
         client.sendto(b"no reply", ("10.96.0.4", 80))
-    nodes.network.hosts["outside"].iptables("-A", "INPUT", "-d", CLIENT[4], "-j", "DROP")
+    nodes.insert_rule("outside", "INPUT", "-d", CLIENT[4], "-j", "DROP")
     with nodes.network.hosts["pod2-245"].new_socket(socket.AF_INET, socket.SOCK_STREAM) as unanswered:
         unanswered.setblocking(False)
         unanswered.connect_ex((CLIENT[4], 80))
@@ -124,6 +153,7 @@ def test_losses_in_use_come_first_and_change_no_verdict(nodes):
     assert "100.64.0.2" not in f"{plan_data(busy)} {format_markdown(busy, {})} {render_page(plan_page(busy, {}))}"
 
 
+@pytest.mark.seeded(cases=1)
 def test_a_connection_over_two_nodes_counts_once(nodes):
     for client, address in (("pod1-244", "10.244.2.10"), ("pod1-244", "10.96.0.2"), ("pod1-244", "10.96.0.3")):
         nodes.connect(client, address)
@@ -133,6 +163,7 @@ def test_a_connection_over_two_nodes_counts_once(nodes):
     assert "it contains the endpoint 10.244.2.10" in lines(fleet)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("limit", "text"), [
     ("_SECONDS", "the use on node[1-2] is unknown: the kernel's connection tracking table could not be read in time"),
     ("_MOST_PATHS", "in use: 2 connections from further clients")])
@@ -142,7 +173,6 @@ def test_a_limit_never_reads_as_no_use(nodes, monkeypatch, limit, text):
     assert uses(nodes.review(web=[])) == [("Service shop/web", text)]
 
 
-@pytest.mark.ci
 @pytest.mark.parametrize(("rule", "text"), [
     ("-m comment --comment no-masquerade -j ACCEPT",
      "the use on node1 is unknown: the node may not track connections yet"),
@@ -183,7 +213,7 @@ def test_a_pod_on_a_bridge_is_no_client_outside(tmp_path):
 def test_each_loss_has_its_reason(nodes):
     nodes.connect("pod1-244", FLOATING)
     for host in NODES:
-        nodes.network.hosts[host].iptables("-I", "FORWARD", "-d", "172.20.0.50", "-j", "REJECT")
+        nodes.insert_rule(host, "FORWARD", "-d", "172.20.0.50", "-j", "REJECT")
     fleet = nodes.review(postgres=served("postgres", 5, "10.100.0.10"), ranges=["198.51.100.64/28"],
                          idle=served("idle", 3, "10.244.2.10", internalTrafficPolicy="Local"),
                          report=served("report", 1, "172.20.0.50"),
@@ -196,19 +226,22 @@ def test_each_loss_has_its_reason(nodes):
                               f"in use: 1 connection from 10.244.1.10, to {FLOATING}:80")
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("is_masqueraded", [True, False])
 def test_pods_of_other_nodes_lose_only_what_they_can_reach(nodes, monkeypatch, is_masqueraded):
     pools = POOLS if is_masqueraded else POOLS[1:]
-    nodes.write(pools=pools)
     if is_masqueraded:
         # A run without losses reads no connections.
         monkeypatch.setattr(use, "working_paths", None)
+    else:
+        nodes.write_pools(pools)
     [entry] = nodes.review(pools=pools, detect_local={"mode": "node_cidr"}).entries
     assert entry.head.endswith("→ {mode: node_cidr}")
     lost = [target for effect in entry.effects if effect.is_loss for target in effect.targets]
     assert lost == ([] if is_masqueraded else ["shop/public node port 30006"])
 
 
+@pytest.mark.seeded(cases=1)
 def test_the_page_shows_a_floating_ip_without_a_pod_in_red(nodes):
     page = render_page(plan_page(nodes.review(pod="10.244.2.99"), {}))
     assert 'class="effect warning"' in page and 'class="failure">10.244.2.99' in page

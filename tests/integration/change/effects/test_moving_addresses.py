@@ -12,7 +12,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from support.drivers.planning import ForkedModules, changes_of
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import node
 
 ADDRESS, PODS = "192.0.2.25", "10.244.0.0/16"
@@ -58,12 +59,12 @@ def test_a_move_is_no_loss_unless_it_drops_a_key_or_a_port(hosts, tmp_path):
                                             "connections to port 587/tcp are dropped"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_pinned_run_writes_only_the_planned_entries_and_moves_a_floating_ip_in_one_batch(hosts, tmp_path):
-    fleet = Fleet(tmp_path, hosts, persistence_units="never", node_prerequisites=False, node_kube_nat=False,
-                  node_calico_nat=True, node_families=["ipv4"], calico_nat_masq_pools=[], node_pod_networks=[PODS],
-                  calico_nat_service_loop_block_cidrs=[], node_name="{{ inventory_hostname }}", nodenet_serial=[1],
-                  node_cluster="cluster.json")
+    fleet = DrivenFleet(
+        tmp_path, hosts, persistence_units="never", node_prerequisites=False, node_kube_nat=False, node_calico_nat=True,
+        node_families=["ipv4"], calico_nat_masq_pools=[], node_pod_networks=[PODS], node_cluster="cluster.json",
+        calico_nat_service_loop_block_cidrs=[], node_name="{{ inventory_hostname }}", nodenet_serial=[1])
     fleet.write("cluster.json", cluster(["10.244.1.10"]))
     (tmp_path / "host_vars").mkdir(exist_ok=True)
 

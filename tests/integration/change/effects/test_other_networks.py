@@ -52,6 +52,7 @@ def host():
         yield created
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("proxy", "dataplane"), [("nft", "iptables"), ("nftables", "nftables")])
 def test_the_named_network_and_service_stop_answering(tmp_path, proxy, dataplane):
@@ -89,6 +90,7 @@ def test_one_network_with_pods_and_tunnels_gets_no_warning(host, tmp_path, addre
     assert not warnings(modules(host, tmp_path, nat_outgoing_address=address), tmp_path)
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize(("old", "new", "expected"), [

@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepte
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import read_traffic
-from support.harness.fleet import Fleet
+from support.drivers.role import DrivenFleet
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, service
 
@@ -75,8 +75,9 @@ def site():
         yield Site(stack)
 
 
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
 @DATAPLANES
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("route", ["10.100.0.0/16 via 192.0.2.1", "10.100.0.0/16 dev eth0 table 52"])
 def test_a_routed_network_is_lost_although_it_has_a_cluster_ip(site, dataplane, route):
     site.write(dataplane)
@@ -132,15 +133,14 @@ def test_names_and_plans_do_not_depend_on_connections(site):
     assert [ShownLosses(()).has(loss) for loss in (routed, both, tracked)] == [False, False, True]
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_role_refuses_it_by_default(site, tmp_path):
     site.write()
     site.host.ip("route", "add", "10.110.0.0/16", "via", "192.0.2.1")
     site.connect("10.100.0.5", 8080)
-    fleet = Fleet(tmp_path, {"node1": site.host}, node_kube_nat=False, node_calico_nat=True, node_families=["ipv4"],
-                  node_prerequisites=False, persistence_units="never", calico_nat_masq_pools=POOLS,
-                  calico_nat_service_loop_block_cidrs=[RANGE])
+    fleet = DrivenFleet(tmp_path, {"node1": site.host}, node_kube_nat=False, node_calico_nat=True,
+                        node_families=["ipv4"], node_prerequisites=False, persistence_units="never",
+                        calico_nat_masq_pools=POOLS, calico_nat_service_loop_block_cidrs=[RANGE])
     fleet.role("node").failed("it contains 10.110.0.0/16, to which a node has a route",
                               "it contains 10.100.0.5, which connections use", f"nodenet_accept={RANGE}@")
     assert RANGE not in site.host.save("ipv4")

@@ -104,7 +104,7 @@ def floating(address, number=1, **keys):
 NO_MAPPINGS = {"floating_ip": {"mappings": [], "allow_empty": True}}
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "address"), [
     (egress(PUBLIC), PUBLIC), (pool(PUBLIC), PUBLIC), (floating(FLOATING, announce=True, outgoing=True), FLOATING)],
     ids=["egress", "pool", "outgoing"])
@@ -147,7 +147,8 @@ def test_a_rule_that_checks_the_reverse_path_drops_the_replies_in_ipv6(nodes):
     assert is_refused and f"the replies to {PUBLIC_V6} arrive on eth1" in reasons
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("entry", "address"), [(egress, "192.0.2.21/24"), (egress, "2001:db8::21/64"),
                                                 (pool, "192.0.2.21/24")])
 def test_two_nodes_cannot_share_an_address(nodes, entry, address):
@@ -185,7 +186,8 @@ def test_a_floating_ip_does_not_move_to_a_node_without_its_subnet(nodes):
     assert nodes.audit() == ""
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("entry", "address"), [(floating, "2001:db8::50"), (egress, "2001:db8::50"),
                                                 (floating, "192.0.2.50"), (egress, "192.0.2.50")])
 def test_an_address_of_the_subnet_on_lo_gets_a_warning_if_the_link_does_not_answer_for_it(nodes, entry, address):

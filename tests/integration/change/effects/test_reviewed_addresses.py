@@ -16,6 +16,8 @@ from support.drivers.planning import ForkedModules, changes_of
 from support.networks.cni_node import ADDRESSES
 from support.networks.own_addresses import SOURCES, address_of, own_addresses
 
+pytestmark = pytest.mark.slow
+
 V4, SOURCE = ADDRESSES["ipv4"], SOURCES["ipv4"]
 OFFICE = "203.0.113.99"
 PARTNER = {"from": "billing/*", "to": [V4.outside], "address": SOURCE}
@@ -69,7 +71,7 @@ def effects(plan):
             for effect in NodeEffects.from_text(plan.outlook[EFFECTS]).entries}
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", ["kindnet", "flannel"])
 def test_to_add_egress_entries_passes_and_to_remove_them_needs_their_names(tmp_path, cni):
     """kindnet masquerades in a table of its own, and flannel in iptables."""
@@ -92,13 +94,16 @@ def test_to_add_egress_entries_passes_and_to_remove_them_needs_their_names(tmp_p
 ONE = {"from": "billing/one", "to": [V4.outside], "address": V4.node}
 
 
-@pytest.mark.parametrize(("old", "new", "loser"), [
-    ([ONE, PARTNER], [PARTNER, ONE], ONE), ([PARTNER], [ONE, PARTNER], PARTNER), ([PARTNER], [PARTNER, ONE], None),
-    ([PARTNER], [{**ONE, "address": SOURCE}, PARTNER], None)], ids=["swapped", "new before", "new after", "alike"])
-def test_an_edit_that_takes_connections_from_another_entry_is_refused(reviews, old, new, loser):
-    reviews.write(entries=old, pools=POOLS)
-    text, refused = summary(reviews.plan(entries=new, pools=POOLS))
-    assert refused == ({f"{loser['from']} (to {V4.outside})"} if loser else set()), text
+def test_an_edit_that_takes_connections_from_another_entry_is_refused(reviews):
+    def losers(*entries):
+        return summary(reviews.plan(entries=list(entries), pools=POOLS))[1]
+
+    reviews.write(entries=[PARTNER], pools=POOLS)
+    assert losers(ONE, PARTNER) == {f"billing/* (to {V4.outside})"}
+    assert not losers(PARTNER, ONE)
+    assert not losers({**ONE, "address": SOURCE}, PARTNER)
+    reviews.write(entries=[ONE, PARTNER])
+    assert losers(PARTNER, ONE) == {f"billing/one (to {V4.outside})"}
 
 
 def test_a_new_pod_of_an_earlier_entry_takes_nothing_from_a_later_one(reviews):
@@ -187,14 +192,16 @@ def test_a_floating_ip_is_without_effect_if_one_of_its_keys_is(reviews):
                   ).startswith("port 22/tcp is open")
 
 
-@pytest.mark.parametrize(("port", "mapping", "reason"), [
-    (4789, COMPLETE, ""), (4789, {**MAPPING, "outgoing": True}, ""), (4789, {**MAPPING, "ports": [25]}, ""),
-    (4789, {**MAPPING, "ports": [25, "4789/udp"]}, "at port 4789/udp"), (123, {**MAPPING, "ports": [25]}, ""),
-    (123, {**MAPPING, "outgoing": True, "ports": [25]}, "outgoing: servers outside at port 123")])
-def test_the_untracked_port_of_a_tunnel_takes_no_effect_away(reviews, port, mapping, reason):
+@pytest.mark.parametrize(("port", "reasons"), [
+    (4789, [(COMPLETE, ""), ({**MAPPING, "outgoing": True}, ""), ({**MAPPING, "ports": [25]}, ""),
+            ({**MAPPING, "ports": [25, "4789/udp"]}, "at port 4789/udp")]),
+    (123, [({**MAPPING, "ports": [25]}, ""),
+           ({**MAPPING, "outgoing": True, "ports": [25]}, "outgoing: servers outside at port 123")])])
+def test_the_untracked_port_of_a_tunnel_takes_no_effect_away(reviews, port, reasons):
     reviews.site.node.iptables("-t", "raw", "-A", "PREROUTING", "-p", "udp", "--dport", str(port), "-j", "NOTRACK")
-    [effect] = reviews.site.run(floating_ip, check=True, mappings=[mapping], families=["ipv4"])["entry_effects"]
-    assert effect["reason"].startswith(reason) and (effect["state"] == "in_effect") == (not reason), effect
+    for mapping, reason in reasons:
+        [effect] = reviews.site.run(floating_ip, check=True, mappings=[mapping], families=["ipv4"])["entry_effects"]
+        assert effect["reason"].startswith(reason) and (effect["state"] == "in_effect") == (not reason), effect
     [effect] = reviews.site.run(egress_nat, check=True, entries=[PARTNER], families=["ipv4"])["entry_effects"]
     assert (effect["state"] == "in_effect") == (port == 4789), effect
 

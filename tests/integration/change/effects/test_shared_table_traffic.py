@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
+from fuzz.budget import sample_size
 from support.drivers.calico import everything
 from support.drivers.shared_table import FOREIGN, MAPPINGS, POOLS, attempt, content, listing, nft, run
 from support.networks.pod_network import PodNetwork
@@ -38,6 +39,7 @@ def test_both_dataplanes_tell_the_same_effects(nft_node, module, change, subject
     assert listing(nft_node) == before
 
 
+@pytest.mark.seeded(cases=3)
 @BOTH_WAYS
 @pytest.mark.parametrize("module", [calico_masq, floating_ip, service_loop_block], ids=["masq", "floating", "loops"])
 @pytest.mark.slow
@@ -48,8 +50,8 @@ def test_a_switch_has_no_effect_on_connections(nft_node, module, old, new):
     assert (result["traffic"]["complete"], result["traffic"]["changes"]) == (True, [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [DATAPLANES, DATAPLANES[::-1], ("nftables", "nftables")])
-@pytest.mark.sampled(every=3)
 def test_only_flows_to_a_changed_floating_ip_are_deleted(nft_node, old, new):
     run(nft_node, floating_ip, dataplane=old)
     make_flow(nft_node, "udp", "198.51.100.10", "10.244.1.5")
@@ -82,6 +84,7 @@ def test_a_switch_that_cannot_remove_the_old_rules_is_undone(nft_node, shims, ol
 
 
 @pytest.mark.both_backends
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_no_connection_fails_during_switches_and_changes_of_pools(kube_node):
     with PodNetwork(kube_node, pods=1) as network, run_server(network.pod_nodes[0], "pod", 8080), \
@@ -100,7 +103,7 @@ def test_no_connection_fails_during_switches_and_changes_of_pools(kube_node):
         switch("iptables")
         with ContinuousClient(network.client, "198.51.100.10", 8080, pause=0.001) as inward, \
                 ContinuousClient(network.pod_nodes[0], "192.0.2.99", 8080, pause=0.001) as outward:
-            for _round in range(3):
+            for _round in range(sample_size(1, 3)):
                 for cidr in ("10.244.0.0/16", "10.244.1.0/24", "10.0.0.0/8"):
                     switch("nftables", cidr)
                 switch("iptables")

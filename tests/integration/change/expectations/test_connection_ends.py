@@ -20,7 +20,7 @@ from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
 
-pytestmark = [pytest.mark.slow, pytest.mark.ci]
+pytestmark = pytest.mark.slow
 POD, CLUSTER_IP, SERVER = "10.244.1.10", "10.96.0.20", "198.51.100.7"
 POOL = {"cidr": "10.244.0.0/16", "masquerade": True}
 WEB = {"from": "pods", "to": "default/web", "frontend": "cluster_ip"}

@@ -17,12 +17,12 @@ from typing import NamedTuple
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, kube_nat_chains
 from fuzz.budget import sample_size
+from support.drivers.role import DrivenFleet
 from support.generators.path_site import Site
-from support.harness.fleet import Fleet
 from support.networks.path_network import KINDS, PathNetwork
 from support.packets.path_oracle import Expected
 
-pytestmark = [pytest.mark.slow, pytest.mark.ci, pytest.mark.seeded]
+pytestmark = [pytest.mark.slow, pytest.mark.seeded]
 ROUNDS = range(sample_size(3, 30))
 
 
@@ -78,7 +78,7 @@ def play(folders, number):
     with ExitStack() as stack:
         network = PathNetwork(stack, KINDS[number % len(KINDS)], chance)
         drawn = {f"e{index}": Expected(chance, network, (old, new)) for index in range(40)}
-        fleet = Fleet(folders.mktemp(f"round{number}-"), network.nodes)
+        fleet = DrivenFleet(folders.mktemp(f"round{number}-"), network.nodes)
         fleet.write("cluster.json", old.export(network))
         write_rules(fleet, old, mode)
         before = packets(network, drawn, 0)

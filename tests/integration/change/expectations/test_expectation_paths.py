@@ -21,7 +21,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.decision import _judge_alone
 from support.drivers.planning import ForkedModules, changes_of, record_plan
-from support.harness.fleet import Fleet
+from support.drivers.role import DrivenFleet
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
 
@@ -51,7 +51,7 @@ class Pair:
 
     def __init__(self, stack, folder):
         self.nodes = {name: stack.enter_context(node()) for name in ("node1", "node2")}
-        self.fleet, self._numbers = Fleet(folder, self.nodes), count()
+        self.fleet, self._numbers = DrivenFleet(folder, self.nodes), count()
         self.fleet.write("cluster.json", export())
         for number, (name, host) in enumerate(self.nodes.items(), 1):
             host.add_interface("eth0", [f"192.0.2.1{number}/24"])
@@ -170,7 +170,6 @@ def test_a_repair_after_a_flush_is_no_first_write(tmp_path):
         check(flushed.review({**WEB, "to": "default/typo"}, ["node1"]), "unmet", "no Service")
 
 
-@pytest.mark.play
 def test_a_host_without_the_entry_cannot_break_it(pair):
     fleet = pair.fleet
     fleet.write("cluster.json", export())

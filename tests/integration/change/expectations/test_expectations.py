@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_pla
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
 from support.drivers.planning import ForkedModules, record_plan
+from support.drivers.role import DrivenFleet
 from support.harness.node import node
 from support.networks.reviewed_site import Site
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -97,16 +98,16 @@ def reviews(tmp_path_factory):
     ({"services": [service("api", ports=PORTS, lb=["203.0.113.10"])]}, "stranger", "it gets through"),
     ({"endpoint_slices": []}, "partner", "has no ready endpoints")])
 @pytest.mark.guarantee(11)
-@pytest.mark.sampled(every=6)
 def test_a_mistake_breaks_its_expectation(reviews, changes, broken, text):
     assert reviews.review(node1=changes) == ({broken: "broken"} if broken else {}), reviews.text
     assert text in reviews.text
 
 
+@pytest.mark.seeded(cases=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(("match", "state"), [
     ("--dport 30080 -j DROP", None), ("--dport 30000:32767 -j DROP", "unknown"), ("--sport 51820 -j DROP", None),
     ("--sport 51820 -j NOTRACK", None), ("-m multiport --dports 30080,30443,40000 -j DROP", None)])
-@pytest.mark.sampled(every=5)
 def test_a_rule_for_a_few_source_ports_decides_nothing(reviews, match, state):
     rule, node1 = ["PREROUTING", "-t", "raw", "-p", "tcp", *match.split()], reviews.nodes["node1"]
     node1.iptables("-A", *rule)
@@ -165,14 +166,21 @@ def test_the_rules_of_other_programs_count(reviews, action, state):
     assert "in chain f of table inet site" in reviews.text
 
 
-@pytest.mark.parametrize("way", ["role", pytest.param("apply", marks=pytest.mark.ci)])
-@pytest.mark.play
+def driven_site(stack, folder, way):
+    site = Site(stack, folder, way)
+    site.fleet = DrivenFleet(folder, site.fleet.nodes)
+    return site
+
+
+@pytest.mark.slow
+@pytest.mark.seeded(cases=1)
+@pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_play_refuses_without_the_gate_and_a_pin_covers_the_list(tmp_path, way):
     lists = {"node_expect": [{"from": "pods", "to": "shop/cart"}, {"from": "pods", "to": "outside", "via": "typo"}],
              "node_expect__edge": [{"from": "outside", "to": "shop/web", "via": "nodes"}]}
     narrow = {"node2": {"kube_nat_nodeport_addresses": ["203.0.113.0/24"]}}
     with ExitStack() as stack:
-        site = Site(stack, tmp_path, way)
+        site = driven_site(stack, tmp_path, way)
         for number, host in enumerate(site.fleet.nodes.values(), 1):
             connect(host, number)
         site.set(**lists)
@@ -189,10 +197,10 @@ def test_a_play_refuses_without_the_gate_and_a_pin_covers_the_list(tmp_path, way
         assert site.hosts_with("-d 203.0.113.12") == ["node2"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_new_node_is_judged_with_its_next_pods_and_sysctls_and_the_export_warns(tmp_path):
     with ExitStack() as stack:
-        site = Site(stack, tmp_path, "role")
+        site = driven_site(stack, tmp_path, "role")
         export = site.fleet.read("cluster.json")
         export["items"][0]["spec"] = {"podCIDRs": ["10.244.7.0/24", "fd00:245:5::/64"]}
         export["items"] += [
