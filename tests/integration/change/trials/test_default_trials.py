@@ -25,17 +25,17 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.
     summarise_trials,
     unreached_targets,
 )
+from support.networks.driven_site import DrivenSite, has_tried
 from support.networks.path_network import FAR
-from support.networks.tried_site import DEAD, SPARE, SiteService, TriedSite, pods, written_batches
+from support.networks.tried_site import DEAD, SPARE, SiteService, pods, written_batches
 
 API, DNS = "default/kubernetes", "kube-system/rke2-coredns-rke2-coredns"
-TRYING = "Try the expected connections after the write"
 
 
 @pytest.fixture
 def site(tmp_path):
     with ExitStack() as stack:
-        created = TriedSite(stack, tmp_path)
+        created = DrivenSite(stack, tmp_path)
         created.services |= {API: SiteService(1, 5432, [FAR[4], FAR[6]]), DNS: SiteService(53, 53, pods(2), "UDP")}
         for address in pods(2):
             created.servers.start(created.hosts["pod2"], address, 53, socket.SOCK_DGRAM)
@@ -69,6 +69,7 @@ def tried(site, order):
     return SenderTrials(SenderKind.WRITER, "node1", from_json(result["order"]), ["before"])
 
 
+@pytest.mark.slow
 def test_the_removal_of_another_module_keeps_the_built_in_connections(site):
     options = {"cidrs": ["198.18.0.0/24"], "state_dir": str(site.fleet.state_dir("node1"))}
     assert site.hosts["node1"].module(module=service_loop_block, **options)["changed"]
@@ -110,6 +111,7 @@ def test_connections_that_never_work_cost_one_line_and_little_time(site):
         f"{DNS} on node[1-2] (it timed out)"]
 
 
+@pytest.mark.slow
 def test_pods_that_cannot_be_entered_stop_nothing(site, monkeypatch):
     def refuse(*_arguments):
         raise NetfilterError("a namespace cannot be entered")
@@ -119,8 +121,9 @@ def test_pods_that_cannot_be_entered_stop_nothing(site, monkeypatch):
     assert f"{API} on node1 (a namespace cannot be entered)" in line
 
 
-@pytest.mark.play
-@pytest.mark.parametrize(("way", "service"), [pytest.param("role", API, marks=pytest.mark.ci), ("apply", DNS)])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize(("way", "service"), [("apply", DNS), ("role", API)])
 def test_a_dead_endpoint_gets_no_further_than_the_canary(site, way, service):
     before = site.fleet.saves()
     site.remove_pod(1)
@@ -131,7 +134,7 @@ def test_a_dead_endpoint_gets_no_further_than_the_canary(site, way, service):
     assert site.fleet.saves() == before and "expectation" not in run.flat.replace("node_probe_expectations", "")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_services_that_the_cluster_has_scaled_down_hold_back_no_other(site):
     site.services[DNS].endpoints = site.services["web"].endpoints = []
     site.services["db"].endpoints = list(SPARE.values())
@@ -142,15 +145,16 @@ def test_services_that_the_cluster_has_scaled_down_hold_back_no_other(site):
     assert "the cluster has no ready endpoint for it" in (site.fleet.folder / "reports/result.md").read_text()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize("case", ["off", "free", "accepted"])
 def test_what_is_written_without_trials(site, case):
     site.services[API].endpoints = [] if case == "accepted" else list(DEAD.values())
     by_default(site, **{"off": {"node_probe_expectations": False}, "accepted": {"nodenet_accept": [API]}}.get(case, {}))
     run = site.run("role", "--limit=node1", play={"strategy": "free"} if case == "free" else {}).ok()
-    assert run.changed() and (TRYING in run.flat) == (case == "accepted")
+    assert run.changed() and has_tried(run) == (case == "accepted")
 
 
+@pytest.mark.slow
 def test_the_connections_of_a_trial_do_not_count_as_use(site):
     """Otherwise a review right after a write finds its Services in use, and refuses to remove the node."""
     sender = tried(site, found(site))

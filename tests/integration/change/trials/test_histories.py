@@ -6,70 +6,68 @@
 from __future__ import annotations
 
 import json
-import os
 import random
-import subprocess
-import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
+from functools import partial
 
 import pytest
 from fuzz.budget import sample_size
+from support.drivers.role import KILLED, UNREACHABLE
 from support.harness.agent import Agent
-from support.harness.waiting import wait_until
-from support.networks.tried_site import DEAD, SPARE, TriedSite, pods, written_batches
+from support.networks.driven_site import DrivenSite
+from support.networks.tried_site import DEAD, SPARE, pods, written_batches
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 DB = {"from": "pods", "to": "shop/db"}
 NODES = ["node1", "node2", "node3"]
-#: The interpreter of a node, with a fault in one execution. One in which the code is only sent again does not count.
-PYTHON = """#!/bin/sh
-[ -e "$0.lost" ] && exit 1
-if [ "$(cat "$0.starts" 2>/dev/null | wc -l)" = {before} ] && mkdir "$0.fault" 2>/dev/null; then
-    {first}
-    {python} "$@" >/dev/null
-    {second}
-fi
-answer=$({python} "$@")
-case $answer in *needs_archive*) ;; *) echo >>"$0.starts" ;; esac
-printf '%s\\n' "$answer"
-"""
-_LOST, _KILLED = 'touch "$0.lost"; exit 1', 'touch "$(dirname "$0")/kill"; sleep 100'
-#: What happens before and after that execution.
-FAULTS = {"fails": ("exit 1", ":"), "loses its answer": (":", "exit 1"), "is lost": (_LOST, ":"),
-          "is lost afterwards": (":", _LOST), "kills before": (_KILLED, ":"), "kills afterwards": (":", _KILLED)}
+_FAILED = {"failed": True, "msg": "the test has caused this failure"}
+#: Whether a fault comes before or after the node has run an execution, and what the controller gets.
+FAULTS = {"fails": ("before", _FAILED), "loses its answer": ("after", _FAILED), "is lost": ("before", UNREACHABLE),
+          "is lost afterwards": ("after", UNREACHABLE), "kills before": ("before", KILLED),
+          "kills afterwards": ("after", KILLED)}
 
 
-@pytest.fixture
-def site(tmp_path):
+class Fault:
+    """A fault in the first execution of a host that has a number or a state of the guard. A lost host stays lost."""
+
+    def __init__(self, host, execution, kind):
+        self._host, self._execution, (self._moment, self._answer) = host, execution, FAULTS[kind]
+        self._count, self.has_happened = 0, False
+        self.hooks = {moment: partial(self._hook, moment) for moment in ("before", "after")}
+
+    def _hook(self, moment, execution):
+        if execution.host != self._host:
+            return None
+        if self.has_happened:
+            return UNREACHABLE if self._answer == UNREACHABLE else None
+        self._count += moment == "before"
+        self.has_happened = moment == self._moment and self._execution in (self._count, execution.guard)
+        return self._answer if self.has_happened else None
+
+
+@contextmanager
+def changing_site(folder, with_calico=False):
     with ExitStack() as stack:
-        created = TriedSite(stack, tmp_path, with_calico=True)
+        created = DrivenSite(stack, folder, with_calico=with_calico)
         created.services["db"].endpoints = list(SPARE.values())
         yield created
         for name, host in created.fleet.nodes.items():
-            agent = Agent(host, tmp_path)
+            agent = Agent(host, folder)
             agent.folder = created.fleet.state_dir(name)
             agent.kill_timer()
 
 
-def with_fault(site, execution, fault):
-    """Return the variables of a host whose execution with that number has a fault."""
-    path, (first, second) = site.fleet.folder / "python", FAULTS[fault]
-    path.write_text(PYTHON.format(python=sys.executable, before=execution - 1, first=first, second=second))
-    path.chmod(0o755)
-    return {"ansible_python_interpreter": str(path)}
+@pytest.fixture
+def site(tmp_path):
+    with changing_site(tmp_path) as created:
+        yield created
 
 
-def run_until_killed(site, playbook):
-    folder = site.fleet.folder
-    command = ["ip", "netns", "exec", site.hosts["router"].name, "unshare", "--pid", "--kill-child", "--mount-proc",
-               "ansible-playbook", "-i", "inventory.yml", playbook]
-    environment = {**os.environ, "ANSIBLE_LOCAL_TEMP": str(folder / "local"), "ANSIBLE_PIPELINING": "1"}
-    with subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, env=environment) as controller:
-        try:
-            wait_until(lambda: (folder / "kill").exists() or controller.poll() is not None, "the fault", 240)
-        finally:
-            controller.kill()
+@pytest.fixture
+def calico_site(tmp_path):
+    with changing_site(tmp_path, with_calico=True) as created:
+        yield created
 
 
 def written(site):
@@ -104,40 +102,39 @@ def test_the_result_of_a_random_history_agrees_with_the_nodes(site, seed):
     plays = chance.choice([[NODES], [NODES[:1], NODES[1:]], [NODES[:2], NODES[2:]]]) if way == "role" else [NODES]
     sizes = chance.choice([[1], [1, 2], [3]])
     execution = chance.randint(1, 5)
-    site.set([DB], {victim: with_fault(site, execution, fault)}, nodenet_serial=sizes,
-             nodenet_commit_confirm_timeout=600)
+    trouble = Fault(victim, execution, fault)
+    site.set([DB], nodenet_serial=sizes, nodenet_commit_confirm_timeout=600)
     site.fleet.write("site.yml", [{"hosts": hosts, "gather_facts": False, "roles": ["metal.nodenet.node"]}
                                   for hosts in plays])
     playbook = "site.yml" if way == "role" else "metal.nodenet.apply"
+    run = site.fleet.run(playbook, namespace=site.hosts["router"].name, **trouble.hooks)
+    result = check_result(site)
     if fault.startswith("kills"):
-        run_until_killed(site, playbook)
-        result = check_result(site)
-        assert (result["ended"] is None) == (site.fleet.folder / "kill").exists()
+        assert (result["ended"] is None) == trouble.has_happened
     else:
-        run = site.fleet.run(playbook, namespace=site.hosts["router"].name)
-        result = check_result(site)
         assert result["ended"] and (run.code == 0) == result["complete"], run.text
         for batch in written_batches(run)[:-1]:
             assert {result["hosts"][name]["result"] for name in batch} == {"changed"}, run.text
     print(way, plays, sizes, victim, fault, execution, [host["result"] for host in result["hosts"].values()])
 
 
-@pytest.mark.parametrize(("way", "execution"), [("role", 5), pytest.param("apply", 2, marks=pytest.mark.ci)])
-def test_both_nodes_of_a_floating_ip_stay_old_if_one_fails(site, way, execution):
-    floating = {"external": "203.0.113.7"}
+@pytest.mark.seeded(cases=1)
+@pytest.mark.parametrize(("way", "fault", "reason"), [
+    # The new node is confirmed first, and must then be taken back.
+    ("role", ("node1", "confirmed", "fails"), "it shares a floating IP with node1"),
+    ("apply", ("node3", 2, "is lost"), "node3 has failed in the same batch")])
+def test_both_nodes_of_a_floating_ip_stay_old_if_one_fails(calico_site, way, fault, reason):
+    site, floating = calico_site, {"external": "203.0.113.7"}
     site.services["db"].endpoints, endpoints = [*pods(1)], site.services["db"].endpoints
     site.options["floating_ip"]["mappings"] = [{**floating, "internal": pods(1)[0]}]
     site.write_unprotected()
     before = site.fleet.saves()
     site.options["floating_ip"]["mappings"], site.services["db"].endpoints = [], endpoints
-    site.set([DB], {"node3": {"calico_nat_floating_ip_mappings": [{**floating, "internal": pods(3)[0]}],
-                              **with_fault(site, execution, "is lost" if execution == 2 else "fails")}})
-    run = site.run(way, "--limit", "node1,node3", "--forks=1").failed()
-    assert ("it shares a floating IP with node3" if execution > 2 else "node3 has failed in the same batch") in run.flat
+    site.set([DB], {"node3": {"calico_nat_floating_ip_mappings": [{**floating, "internal": pods(3)[0]}]}})
+    run = site.run(way, "--limit", "node1,node3", "--forks=1", **Fault(*fault).hooks).failed(reason)
     assert site.fleet.saves() == before and "on no node" not in run.flat and not site.has_guards()
 
 
-@pytest.mark.ci
 def test_no_later_play_writes_after_a_rollback_although_ansible_goes_on(site, tmp_path):
     before, files = site.fleet.saves(), {"prerequisites_sysctl_file": str(tmp_path / "sysctl.conf")}
     site.services["db"].endpoints = list(DEAD.values())
@@ -155,7 +152,6 @@ def test_no_later_play_writes_after_a_rollback_although_ansible_goes_on(site, tm
     assert "before its handlers" not in run.flat
 
 
-@pytest.mark.ci
 def test_a_result_names_the_handlers_that_have_not_run_and_a_rollback_replaces_it(site):
     site.set([DB], {"node2": {"nodenet_probes": [{"name": "health", "command": ["false"], "retries": 0}]}})
     notifying = {"ansible.builtin.debug": None, "changed_when": True, "notify": "restart"}
@@ -167,6 +163,7 @@ def test_a_result_names_the_handlers_that_have_not_run_and_a_rollback_replaces_i
     assert (result["command"], result["hosts"]["node1"]["result"]) == ("rollback", "rolled back")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_canary_without_a_working_connection_is_followed_by_another(site, way):
     site.hosts["pod1"].iptables("-A", "OUTPUT", "-p", "tcp", "-j", "REJECT")
@@ -188,7 +185,8 @@ def test_a_write_without_its_protections_says_so(site, tmp_path):
     assert "This is run" in run.flat and written_batches(run) == [["node1"]] and not written(site)
 
 
-@pytest.mark.parametrize("way", ["role", "apply"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_stale_pin_is_refused_and_the_result_says_why(site, way):
     site.set([DB])
     site.run("role", "--check").ok()

@@ -6,16 +6,19 @@
 from __future__ import annotations
 
 import shutil
+import signal
 from contextlib import ExitStack
 
 import pytest
+from support.drivers.role import KILLED
 from support.harness.waiting import wait_until
+from support.networks.driven_site import DrivenSite
 from support.networks.path_network import INTERNAL
 from support.networks.remote_node import SSH_PORT, running_controller, start_sshd
-from support.networks.tried_site import CLUSTER_IP, DEAD, SPARE, SiteService, TriedSite, pods
+from support.networks.tried_site import CLUSTER_IP, DEAD, SPARE, SiteService, pods
 from support.packets.servers import working
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 SSH = {("router", INTERNAL[4].format(2), SSH_PORT)}
 
@@ -24,12 +27,12 @@ SSH = {("router", INTERNAL[4].format(2), SSH_PORT)}
 def site(tmp_path):
     """A site whose node2, the first after the canary, is reached over SSH. Its guard is a unit of systemd."""
     with ExitStack() as stack:
-        created = TriedSite(stack, tmp_path)
+        created = DrivenSite(stack, tmp_path)
         created.over_ssh = start_sshd(stack, created, 2)
         yield created
 
 
-def prepare(site, seconds=40, **variables):
+def prepare(site, seconds=30, **variables):
     site.set([{"from": "pods", "to": "shop/db"}], {"node2": {**site.over_ssh, **variables}}, ansible_pipelining=True,
              nodenet_commit_confirm_timeout=seconds, nodenet_accept=["shop/git"])
 
@@ -56,7 +59,7 @@ def test_after_a_lockout_in_the_second_batch(site):
     assert working(site.hosts, SSH, 1)
 
 
-@pytest.mark.ci
+@pytest.mark.play
 def test_after_the_controller_is_killed(site):
     rules = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
@@ -69,13 +72,12 @@ def test_after_the_controller_is_killed(site):
     assert site.fleet.read("state/node2/guard/runs.json")["runs"][-1]["reason"].startswith("not confirmed until")
 
 
-@pytest.mark.ci
 def test_a_broken_connection_does_not_wait_for_the_timer(site):
     rules = site.fleet.saves()
     site.services["db"].endpoints = list(DEAD.values())
-    prepare(site, 600, nodenet_probes=[{"name": "slow", "from": "controller", "command": ["sleep", "200"]}])
-    with running_controller(site, "--limit", "node2"):
-        wait_until(lambda: DEAD[6] in site.hosts["node2"].save("ipv6"), "the role has written", 240)
+    prepare(site, 600)
+    run = site.run("role", "--limit", "node2", after=lambda execution: KILLED if execution.guard == "armed" else None)
+    assert run.code == -signal.SIGKILL, run.text
     wait_until(lambda: not site.has_guards(), "the node has rolled back", 90)
     assert site.fleet.saves() == rules and not (site.fleet.state_dir("node2") / "guard.log").exists()
     reason = "to shop/db at 10.96.0.11:5432 worked before the write"

@@ -13,8 +13,8 @@ from support.harness.other_ansible import OLDEST, run_with
 from support.networks.tried_site import SPARE, TriedSite, written_batches
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
-@pytest.mark.ci
 @pytest.mark.parametrize("playbook", ["site.yml", "metal.nodenet.apply"])
 def test_a_guarded_rollout_keeps_its_canary_and_rolls_back_a_batch(tmp_path, playbook):
     with ExitStack() as stack:

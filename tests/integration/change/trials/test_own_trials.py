@@ -27,9 +27,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.
 from support.harness.agent import Agent
 from support.harness.systemd_machine import SITE
 from support.harness.waiting import wait_until
+from support.networks.driven_site import DrivenSite
 from support.networks.path_network import FAR
 from support.networks.tried_followers import follow, publish
-from support.networks.tried_site import DEAD, SPARE, TriedSite, pods, routed_pod
+from support.networks.tried_site import DEAD, SPARE, pods, routed_pod
 
 DB, INNER = ({"from": "pods", "to": f"shop/{name}", "family": "ipv4"} for name in ("db", "inner"))
 
@@ -98,7 +99,7 @@ def stack():
 
 @pytest.fixture
 def site(stack, tmp_path):
-    return TriedSite(stack, tmp_path)
+    return DrivenSite(stack, tmp_path)
 
 
 @pytest.fixture
@@ -108,6 +109,7 @@ def guarded(stack, site):
     return node
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("version", "address"), [(6, "[fd00:96::11]"), (4, "10.96.0.11")])
 def test_the_node_undoes_a_broken_write_and_tells_a_late_controller(site, guarded, version, address):
@@ -168,8 +170,9 @@ def test_pods_that_have_ended_are_no_reason(stack, site, guarded):
     assert (to_db.source, to_db.after.worked, to_inner.after) == ("10.244.1.5", 1, NO_ENDPOINT_LEFT)
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_slow_controller_reports_the_rollback_of_the_node_and_stops(site, way):
     rules = site.fleet.saves()
     site.services["db"].endpoints = list(DEAD.values())

@@ -11,8 +11,9 @@ from contextlib import ExitStack
 
 import pytest
 from support.fakes.programs import running
+from support.networks.driven_site import DrivenSite
 from support.networks.path_network import FAR
-from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite
+from support.networks.tried_site import DEAD, NODE_PORT, SPARE
 
 DB = {"from": "pods", "to": "shop/db"}
 ONLY_NODE1 = ("--limit", "node1")
@@ -21,7 +22,7 @@ ONLY_NODE1 = ("--limit", "node1")
 @pytest.fixture
 def site(tmp_path):
     with ExitStack() as stack:
-        yield TriedSite(stack, tmp_path)
+        yield DrivenSite(stack, tmp_path)
 
 
 def run_printed(site, text, position=-1):
@@ -31,8 +32,7 @@ def run_printed(site, text, position=-1):
                           namespace=site.hosts["router"].name)
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_undo_reaches_only_the_hosts_of_the_run_and_names_the_connections_that_fail(site):
     site.services["db"].endpoints = [DEAD[4], FAR[6]]
     site.write_unprotected()
@@ -53,9 +53,9 @@ def test_the_undo_reaches_only_the_hosts_of_the_run_and_names_the_connections_th
     assert "export the cluster again" in undone.flat
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_lost_node_has_a_command_for_its_console_also_after_a_failed_rollback(site):
-    before, gone = site.fleet.saves(), {"ansible_netns_name": "gone"}
+    before, gone = site.fleet.saves(), {"ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "gone"}
     site.services["db"].endpoints = list(SPARE.values())
     site.fleet.write("task.yml", [{"ansible.builtin.ping": None, "delegate_to": "gone", "vars": gone}])
     site.set([DB], {"node1": {"nodenet_probe_tasks": "task.yml"}}, nodenet_commit_confirm_timeout=600)
@@ -70,8 +70,9 @@ def test_a_lost_node_has_a_command_for_its_console_also_after_a_failed_rollback(
     assert site.fleet.read("reports/result.json")["guards"] == []
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", ["role", "apply"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_run_that_only_sets_a_sysctl_has_no_undo_and_hides_the_window(site, tmp_path, way):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
@@ -90,8 +91,9 @@ def test_a_run_that_only_sets_a_sysctl_has_no_undo_and_hides_the_window(site, tm
     assert site.fleet.saves() == before
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_write_says_what_its_undo_leaves(site, tmp_path, way):
     site.set([DB], node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
              prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
@@ -115,7 +117,7 @@ def test_a_write_says_what_its_undo_leaves(site, tmp_path, way):
     assert "KUBE-SVC" not in site.hosts["node2"].save("ipv4")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_write_names_the_tasks_that_its_undo_does_not_take_back(site):
     site.services["db"].endpoints = list(SPARE.values())
     site.set([DB])
@@ -126,8 +128,7 @@ def test_a_write_names_the_tasks_that_its_undo_does_not_take_back(site):
     assert "10.97.0.0/16" in site.hosts["node1"].save("ipv4") and SPARE[4] not in site.hosts["node1"].save("ipv4")
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_rules_that_were_left_to_kube_proxy_have_a_command_that_restores_them(site, tmp_path):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
@@ -141,7 +142,7 @@ def test_rules_that_were_left_to_kube_proxy_have_a_command_that_restores_them(si
     assert site.fleet.saves() == before and site.fleet.read("reports/result.json")["complete"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_remove_beside_kube_proxy_takes_only_the_files(site, tmp_path):
     site.set([DB], node_refuse=["losses"], prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"),
              prerequisites_modules_file=str(tmp_path / "modules.conf"))

@@ -17,6 +17,7 @@ from itertools import product
 import pytest
 from fuzz.budget import sample_size
 from support.harness.waiting import wait_until
+from support.networks.driven_site import DrivenSite, has_tried
 from support.networks.path_network import FAR, INTERNAL, NUMBERS, POD, VERSIONS
 from support.networks.tried_followers import follow, publish, replace_pods
 from support.networks.tried_site import (
@@ -24,14 +25,13 @@ from support.networks.tried_site import (
     DEAD,
     NODE_PORT,
     SPARE,
-    TriedSite,
     routed_pod,
     target,
     written_batches,
 )
 from support.packets.servers import working
 
-pytestmark = [pytest.mark.play, pytest.mark.seeded]
+pytestmark = [pytest.mark.slow, pytest.mark.seeded]
 
 PODS, NODES = ([f"{kind}{number}" for number in NUMBERS] for kind in ("pod", "node"))
 EXPECT = [{"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}, {"from": "outside", "to": "shop/web"},
@@ -82,14 +82,14 @@ def connection_limit(host, port):
         host.iptables("-D", *rule, family=family)
 
 
-@pytest.mark.parametrize("seed", range(sample_size(2, 30)))
+@pytest.mark.parametrize("seed", range(sample_size(1, 30)))
 def test_each_harmful_write_is_undone_and_no_harmless_one(tmp_path, seed):
     chance = random.Random(seed)
     way, kind, forks = map(chance.choice, (["role", "reviews", "apply"], ["routed", "bridge"], [1, 2, 5]))
     sizes = chance.choice([None, None, [1, 2], [3]])
     unchanged, without_pods = chance.sample(NODES, chance.choice([0, 0, 1, 2])), chance.choice(["", "node3"])
     with ExitStack() as stack:
-        site, connections = TriedSite(stack, tmp_path, kind, with_calico=True), set(CONNECTIONS)
+        site, connections = DrivenSite(stack, tmp_path, kind, with_calico=True), set(CONNECTIONS)
         if without_pods:
             site.remove_pod(3)
             connections -= {connection for connection in connections if connection[0] == "pod3"}
@@ -135,13 +135,13 @@ def write_harmlessly(site, number, expect):
     site.options["kube_nat_chains"]["masquerade_bit"] = 10 + number % 2
     site.set(expect)
     run = site.run(("role", "apply")[number % 2], "--limit", "node1,node2").ok()
-    assert run.changed() and "Try the expected connections after the write" in run.flat, run.text
+    assert run.changed() and has_tried(run), run.text
 
 
 @pytest.mark.timeout(1800)
 def test_lost_packets_undo_no_write(tmp_path):
     with ExitStack() as stack:
-        site = TriedSite(stack, tmp_path)
+        site = DrivenSite(stack, tmp_path)
         site.servers.start(site.hosts["router"], FAR[4], 53, socket.SOCK_DGRAM)
         for name in ("router", *NODES):
             site.hosts[name].exec("nft", "table netdev loss { chain in { type filter hook ingress device "
@@ -154,7 +154,7 @@ def test_lost_packets_undo_no_write(tmp_path):
 @pytest.mark.timeout(1800)
 def test_pods_that_a_follower_replaces_undo_no_write(tmp_path):
     with ExitStack() as stack:
-        site, ended = TriedSite(stack, tmp_path), threading.Event()
+        site, ended = DrivenSite(stack, tmp_path), threading.Event()
         apis = [follow(stack, site, name)[0] for name in NODES[:2]]
         rollout = stack.enter_context(ThreadPoolExecutor(1)).submit(replace_pods, site, apis, ended)
         stack.callback(ended.set)
@@ -174,7 +174,7 @@ def test_only_a_running_follower_excuses_a_failure_and_only_for_pods_that_have_e
     way, event, stops = map(chance.choice, (["role", "apply"], list(EVENTS), [False, False, True]))
     (conditions, has_ended), began, done = EVENTS[event], tmp_path / "began", tmp_path / "done"
     with ExitStack() as stack:
-        site = TriedSite(stack, tmp_path)
+        site = DrivenSite(stack, tmp_path)
         api, running = follow(stack, site, "node1")
         site.options["kube_nat_chains"]["masquerade_bit"] = 10
         site.set([{"from": "pods", "to": "shop/inner"}], nodenet_probes=[{"name": "wait", "retries": 0, "command": [

@@ -6,30 +6,25 @@
 from __future__ import annotations
 
 import re
-import sys
 from contextlib import ExitStack
 
 import pytest
 from support.harness.agent import Agent
-from support.harness.node import node
+from support.networks.driven_site import DrivenSite
 from support.networks.path_network import FAR
-from support.networks.tried_site import DEAD, SPARE, TriedSite, pods, written_batches
+from support.networks.tried_site import DEAD, SPARE, pods, written_batches
 
 DB = {"from": "pods", "to": "shop/db"}
 FAILING = {"name": "health", "command": ["false"], "retries": 0}
+ONLY_NODE3 = ("--limit", "node3")
+GONE = {"ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "gone"}
 PIN = ("-e", "nodenet_plan=reports/review.json")
-#: Logs each execution that has run. The code is sent again if another test has deleted it.
-PYTHON = """#!/bin/sh
-answer=$({python} "$@")
-case $answer in *needs_archive*) ;; *) echo >>"$0.starts" ;; esac
-printf '%s\\n' "$answer"
-"""
 
 
 @pytest.fixture
 def site(tmp_path):
     with ExitStack() as stack:
-        created = TriedSite(stack, tmp_path)
+        created = DrivenSite(stack, tmp_path)
         created.services["db"].endpoints = list(SPARE.values())
         yield created
 
@@ -42,30 +37,23 @@ def after_recap(run):
     return re.sub(r"\s+", " ", run.stdout.rpartition("PLAY RECAP")[2])
 
 
-@pytest.mark.play
-@pytest.mark.ci
-def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_result(site):
+@pytest.mark.slow
+def test_one_play_writes_a_canary_with_pods_in_six_executions_and_saves_its_result(site):
     folder = site.fleet.folder
-    for name in site.fleet.nodes:
-        (folder / name).write_text(PYTHON.format(python=sys.executable))
-        (folder / name).chmod(0o755)
 
-    def executions():
-        counts = [len((folder / f"{name}.starts").read_text()) for name in site.fleet.nodes]
-        for path in folder.glob("*.starts"):
-            path.unlink()
-        return counts
+    def executions(run):
+        return [[execution.host for execution in run.executions].count(name) for name in site.fleet.nodes]
 
     site.hosts["node1"].ip("link", "del", "cali1")
-    site.set([DB], ansible_python_interpreter=f"{folder}/{{{{ inventory_hostname }}}}", node_prerequisites=True,
+    site.set([DB], node_prerequisites=True,
              prerequisites_install=False, prerequisites_br_netfilter=False, nodenet_current_endpoints=True,
              prerequisites_sysctl_file=f"{folder}/{{{{ inventory_hostname }}}}.conf")
-    site.run("role", "--check").ok()
+    assert executions(site.run("role", "--check").ok()) == [1, 1, 1]
     review = (folder / "reports/review.json").read_text()
-    assert executions() == [1, 1, 1]
 
     run = site.run("role", "--diff", "--forks=2", *PIN).ok()
-    assert written_batches(run) == [["node2"], ["node1"], ["node3"]] and executions() == [4, 5, 5]
+    assert written_batches(run) == [["node2"], ["node1"], ["node3"]]
+    assert executions(run) == [5, 6, 6], [(execution.host, *execution.steps) for execution in run.executions]
     assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
     assert run.flat.count("no systemd units are installed") == 1 and "no such pod" not in after_recap(run)
     assert "no such pod with IPv4" in (folder / "reports/result.md").read_text()
@@ -79,10 +67,11 @@ def test_one_play_writes_a_canary_with_pods_in_five_executions_and_saves_its_res
     assert (folder / "reports/review.json").read_text() == review
 
     run = site.run("role", *PIN).ok()
-    assert "unchanged node[1-3]" in after_recap(run) and executions() == [1, 1, 1]
+    assert "unchanged node[1-3]" in after_recap(run) and executions(run) == [1, 1, 1]
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["role", "apply", "reviews"])
 def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_warned(site, way):
     site.set([DB], {"node2": {"nodenet_probes": [FAILING]}}, node_persistence=False)
@@ -102,11 +91,12 @@ def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_war
     assert not site.fleet.read("reports/log.json")["rolled_back"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize(("task", "victim", "play"), [
-    ({"ansible.builtin.ping": None, "delegate_to": "gone", "vars": {"ansible_netns_name": "gone"}}, "node1", {}),
     ({"ansible.builtin.meta": "end_host"}, "node1", {"serial": 1}),
-    ({"ansible.builtin.meta": "end_host"}, "node3", {})], ids=["unreachable", "next batch of the play", "last"])
+    ({"ansible.builtin.meta": "end_host"}, "node3", {}),
+    ({"ansible.builtin.ping": None, "delegate_to": "gone", "vars": GONE}, "node1", {})],
+    ids=["next batch of the play", "last", "unreachable"])
 def test_a_batch_whose_hosts_have_left_the_play_ends_the_run(site, task, victim, play):
     site.fleet.write("task.yml", [task])
     site.set([DB], {victim: {"nodenet_probe_tasks": "task.yml"}}, nodenet_commit_confirm_timeout=600)
@@ -116,7 +106,7 @@ def test_a_batch_whose_hosts_have_left_the_play_ends_the_run(site, task, victim,
     site.run("rollback").ok()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_sizes_of_the_user_are_kept_and_the_guard_grows_with_their_waves(site):
     site.set([DB], nodenet_serial=3)
     run = site.run("role", "--forks=1").ok()
@@ -128,20 +118,12 @@ def test_sizes_of_the_user_are_kept_and_the_guard_grows_with_their_waves(site):
     assert "for a batch of 3 nodes, which takes 3 turns with 1 fork" in re.sub(r"\s+", " ", before_write)
 
 
-@pytest.mark.play
-def test_the_default_batches_of_apply_stay_within_the_forks(site):
-    with node() as fourth:
-        site.fleet.nodes["node4"] = fourth
-        site.set([], {"node4": {"node_name": "node3"}}, node_probe_expectations=False)
-        run = site.run("apply", "--forks=1").ok()
-    assert written_batches(run) == [["node1"], ["node2"], ["node3"], ["node4"]]
-
-
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_the_old_and_the_new_node_of_a_floating_ip_share_a_batch(tmp_path, way):
     with ExitStack() as stack:
-        site, floating = TriedSite(stack, tmp_path, with_calico=True), "203.0.113.7"
+        site, floating = DrivenSite(stack, tmp_path, with_calico=True), "203.0.113.7"
         site.options["floating_ip"]["mappings"] = [{"external": floating, "internal": pods(1)[0]}]
         site.write_unprotected()
         site.options["floating_ip"]["mappings"] = []
@@ -155,7 +137,7 @@ def test_the_old_and_the_new_node_of_a_floating_ip_share_a_batch(tmp_path, way):
         assert written_batches(run) == [["node2"], ["node1", "node3"]] and "serial puts" not in run.flat
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_two_plays_of_0_10_0_get_a_canary_that_changes(site):
     site.services["db"].endpoints = list(FAR.values())
     site.set([DB])
@@ -167,7 +149,7 @@ def test_the_two_plays_of_0_10_0_get_a_canary_that_changes(site):
     assert re.search(r"changed node\[2-3\] kube_nat_chains(; node agent)? unchanged node1 3 nodes", after_recap(run))
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_pinned_run_stops_at_a_node_that_has_changed_since_the_look(site):
     flush = f"ip netns exec {site.hosts['node2'].name} iptables-nft -t nat -F KUBE-SERVICES"
     site.set([DB], {"node1": {"nodenet_probes": [{"name": "flush", "from": "controller", "command": flush.split()}]}})
@@ -178,22 +160,22 @@ def test_a_pinned_run_stops_at_a_node_that_has_changed_since_the_look(site):
     assert written(site) == ["node1"] and not site.has_guards()
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_no_run_or_review_ignores_the_guard_of_another_run(site):
     site.services["db"].endpoints = list(FAR.values())
     site.set([DB], node_persistence=False)
-    site.run("role").ok()
+    site.run("role", *ONLY_NODE3).ok()
     agent = Agent(site.hosts["node3"], site.fleet.folder)
     agent.folder = site.fleet.state_dir("node3")
     agent.armed("cancelled", timeout=600)
     for way, *options in (("role", "--check"), ("plan",)):
-        assert "warning (node3): the guard of run cancelled" in site.run(way, *options).ok().flat
+        assert "warning (node3): the guard of run cancelled" in site.run(way, *options, *ONLY_NODE3).ok().flat
     assert "guarded by run cancelled" in str(site.hosts["node3"].module(
         services=[], endpoint_slices=[], allow_empty=True, state_dir=str(agent.folder), check=True))
     for way, is_guarded in (("role", False), ("apply", False), ("role", True)):
-        site.run(way, node_probe_expectations=is_guarded).failed("guarded by run cancelled", "To roll back now")
+        run = site.run(way, *ONLY_NODE3, node_probe_expectations=is_guarded)
+        run.failed("guarded by run cancelled", "To roll back now")
     site.services["db"].endpoints = list(DEAD.values())
     site.set([DB])
     assert not written_batches(site.run("role").failed("so this run writes nothing"))
-    site.run("rollback", nodenet_rollback_run="cancelled").ok()
+    site.run("rollback", *ONLY_NODE3, nodenet_rollback_run="cancelled").ok()

@@ -26,8 +26,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.trials.
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.exported_pods import named_clients
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export
+from support.networks.driven_site import DrivenSite
 from support.networks.path_network import FAR, INTERNAL, POD
-from support.networks.tried_site import NODE_PORT, TriedSite, pods, routed_pod, target
+from support.networks.tried_site import NODE_PORT, pods, routed_pod, target
 from support.samples.builders import running_pod
 
 #: Further addresses of node1.
@@ -35,7 +36,7 @@ OWN, OTHER = ({version: INTERNAL[version].format(number) for version in (4, 6)} 
 SECOND = "10.244.1.60"
 
 
-class SiteWithPods(TriedSite):
+class SiteWithPods(DrivenSite):
     pods = (*(running_pod(f"shop/pod{number}", f"node{number}", *pods(number)) for number in (1, 2)),
             running_pod("other/pod3", "node3", *pods(3)))
 
@@ -88,7 +89,8 @@ def after(site, order):
     return why_not_confirmed(senders), " ".join(summarise_trials(senders))
 
 
-@pytest.mark.parametrize(("version", "port"), [(4, "5432"), pytest.param(6, "54/udp", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize(("version", "port"), [(4, "5432"), (6, "54/udp")])
 def test_a_write_after_which_the_source_is_wrong_is_not_confirmed(site, version, port):
     site.servers.start(site.hosts["router"], FAR[version], 54, socket.SOCK_DGRAM)
     own, other = OWN[version], OTHER[version]
@@ -136,8 +138,7 @@ def set_egress(site, *entries, seen_as=OWN[4]):
              node_egress=[{"from": source, "to": [FAR[4]], "address": address} for source, address in entries])
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_the_trial_of_an_egress_entry_starts_in_its_pod_and_overrules_the_trace(site):
     with routed_pod(site.hosts["node1"], SECOND):
         site.pods = [*site.pods, running_pod("shop/second", "node1", SECOND)]
@@ -153,7 +154,7 @@ def test_the_trial_of_an_egress_entry_starts_in_its_pod_and_overrules_the_trace(
     assert "nodenet" not in site.hosts["node1"].exec("nft", "list", "tables")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_review_and_the_audit_compare_the_source(site):
     with routed_pod(site.hosts["node1"], SECOND):
         site.pods = [*site.pods, running_pod("shop/second", "node1", SECOND)]
@@ -176,7 +177,7 @@ def test_the_review_and_the_audit_compare_the_source(site):
     assert f"the server sees {OTHER[4]}" in texts and f"was seen with {OTHER[4]} instead of {OWN[4]}" in texts
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_pod_that_leaves_with_its_floating_ip_gets_its_replies(site):
     """The node never has that address."""
     address = INTERNAL[4].format(25)

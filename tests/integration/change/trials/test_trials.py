@@ -118,8 +118,7 @@ def test_each_pool_has_a_client_and_a_pod_that_cannot_connect_is_replaced(site):
     assert {trial.source: trial.has_worked for trial in order.trials} == {"10.244.1.11": True, "10.244.1.130": True}
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new", "is_undone"), [((1, 2), (1, 2, 3), True), ((1, 3), (3,), True),
                                                        ((1, 3), (1, 2, 3), False)])
 def test_only_more_failures_undo_a_write_also_at_a_new_address(site, old, new, is_undone):
@@ -145,20 +144,17 @@ def test_chance_alone_breaks_no_trial(endpoints, old, new, is_broken):
     assert trial.is_broken == is_broken
 
 
-def test_one_endpoint_gets_one_connection_in_each_phase_and_unchanged_ones_no_search(site):
+def test_one_endpoint_gets_one_connection_in_each_phase_and_unchanged_ones_and_the_port_of_ansible_no_search(site):
     entries = [{**WEB, "to": "shop/inner"}, WEB]
     order = before(site, *entries, unchanged=[read_expectation("entry", WEB).text])
     assert "2 expectations: 2 work For TCP, only the handshake was tried" in " ".join(after(site, order)[1].split())
     wait_until(lambda: site.servers.clients.total() == 4, "the servers have four clients", 5)
     assert [trial.before.worked for trial in before(site, *entries).trials] == [1, 16]
-
-
-def test_the_port_of_ansible_gets_no_search(site):
     assert [trial.before.worked for trial in before(site, WEB, login_ports=[8080]).trials] == [1]
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=4)
+@pytest.mark.seeded(cases=2)
+@pytest.mark.slow
 @pytest.mark.parametrize("is_cut", [False, True])
 @pytest.mark.parametrize("is_new", [False, True], ids=["spare", "new pod"])
 def test_another_pod_takes_the_place_of_a_source_that_has_ended(site, is_cut, is_new):
@@ -179,13 +175,13 @@ def test_another_pod_takes_the_place_of_a_source_that_has_ended(site, is_cut, is
     assert ("10.244.1.5 on node1" in problem, "1 works" in summary) == (is_cut, not is_cut), (problem, summary)
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=2)
-@pytest.mark.parametrize(("old", "new", "is_undone"), [(0, 2, True), (3, 2, True), (2, 2, False), (2, 0, False)])
-def test_a_dns_server_that_has_answered_and_only_says_servfail_is_broken(site, old, new, is_undone):
-    code = [old]
+@pytest.mark.slow
+def test_a_dns_server_that_has_answered_and_only_says_servfail_is_broken(site):
+    codes = []
     site.servers.start(site.hosts["router"], FAR[4], 53, socket.SOCK_DGRAM,
-                       answers=lambda query: query[:2] + bytes([0x81, 0x80 + code[0]]) + query[4:])
-    order = before(site, {"from": "pods", "to": f"{FAR[4]}:53/udp"})
-    code[0] = new
-    assert ("got SERVFAIL after it" in after(site, order)[0]) == is_undone
+                       answers=lambda query: query[:2] + bytes([0x81, 0x80 + codes[-1]]) + query[4:])
+    for old, new, is_undone in ((0, 2, True), (3, 2, True), (2, 2, False), (2, 0, False)):
+        codes.append(old)
+        order = before(site, {"from": "pods", "to": f"{FAR[4]}:53/udp"})
+        codes.append(new)
+        assert ("got SERVFAIL after it" in after(site, order)[0]) == is_undone, (old, new)

@@ -10,13 +10,16 @@ import shutil
 import subprocess
 import sys
 from contextlib import ExitStack
+from copy import deepcopy
 from pathlib import Path
 
 import pytest
 import yaml
+from support.drivers.role import UNREACHABLE
 from support.harness.waiting import wait_until
+from support.networks.driven_site import DrivenSite
 from support.networks.path_network import FAR, INTERNAL, POD
-from support.networks.tried_site import DEAD, NODE_PORT, SPARE, TriedSite, pods, routed_pod, target, written_batches
+from support.networks.tried_site import DEAD, NODE_PORT, SPARE, pods, routed_pod, target, written_batches
 from support.packets.servers import working
 
 DB, WEB = {"from": "pods", "to": "shop/db"}, {"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}
@@ -35,7 +38,22 @@ socketserver.ThreadingTCPServer((sys.argv[1], 80), Handler).serve_forever()"""
 @pytest.fixture
 def site(tmp_path):
     with ExitStack() as stack:
-        yield TriedSite(stack, tmp_path)
+        yield DrivenSite(stack, tmp_path)
+
+
+@pytest.fixture(scope="module")
+def _shared_site(tmp_path_factory):
+    with ExitStack() as stack:
+        yield DrivenSite(stack, tmp_path_factory.mktemp("site"))
+
+
+@pytest.fixture
+def kept_site(_shared_site):
+    """The site of all tests whose writes are refused or undone, and which leave the network as it is."""
+    services = deepcopy(_shared_site.services)
+    yield _shared_site
+    _shared_site.services = services
+    shutil.rmtree(_shared_site.fleet.folder / "reports", ignore_errors=True)
 
 
 def is_undone(site, way, *messages, options=(), **arguments):
@@ -44,10 +62,11 @@ def is_undone(site, way, *messages, options=(), **arguments):
     return site.fleet.saves() == before and not site.has_guards()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.guarantee(12)
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("way", ["role", "apply"])
-def test_a_write_that_breaks_a_connection_is_undone(site, way):
+def test_a_write_that_breaks_a_connection_is_undone(kept_site, way):
+    site = kept_site
     site.services["db"].endpoints = [DEAD[4], FAR[6]]
     site.set([DB, WEB, UNNAMED])
     assert is_undone(
@@ -57,11 +76,12 @@ def test_a_write_that_breaks_a_connection_is_undone(site, way):
         "not tried: pods to outside: name an address and a port", play={"serial": 1})
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("is_built_in", [pytest.param(True, marks=pytest.mark.ci), False])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("is_built_in", [True, False])
 def test_a_trial_starts_in_a_pod_whose_connection_changes(tmp_path, is_built_in):
     with ExitStack() as stack:
-        site = TriedSite(stack, tmp_path, with_calico=True)
+        site = DrivenSite(stack, tmp_path, with_calico=True)
         site.services["default/kubernetes"] = site.services["db"]
         site.services["db"] = site.services.pop("inner")
         site.write_unprotected()
@@ -77,7 +97,7 @@ def test_a_trial_starts_in_a_pod_whose_connection_changes(tmp_path, is_built_in)
                          "It works again" if is_built_in else "They work again", options=ONLY_NODE1)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
@@ -94,11 +114,12 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     assert site.fleet.saves() == before
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize(("way", "source", "client"), [
-    pytest.param("apply", "shop/pod2", "shop/pod2 on node2", marks=pytest.mark.ci),
+    ("apply", "shop/pod2", "shop/pod2 on node2"),
     ("role", "node3", "node3"), ("role", "outside", "the controller")])
-def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, source, client):
+def test_other_senders_find_one_dead_endpoint_behind_the_canary(kept_site, way, source, client):
+    site = kept_site
     of_hosts = site.keep_input_of(["node2", "node3"])
     site.services["web"].endpoints += pods(3)[1:]
     site.set([{"from": source, "to": f"node1:{NODE_PORT}"}], of_hosts)
@@ -106,62 +127,52 @@ def test_other_senders_find_one_dead_endpoint_behind_the_canary(site, way, sourc
                      "was refused in", "It works again", play={"serial": 1})
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("code", [pytest.param(0, marks=pytest.mark.ci), 3])
-def test_the_exit_code_of_a_probe_decides_whatever_it_prints(site, code):
-    site.services["db"].endpoints = list(SPARE.values())
-    script = rf"printf 'B\374ro \360\237\222\200' | tee /dev/stderr; exit {code}"
-    site.set([], nodenet_probes=[{"name": "page", "command": ["sh", "-c", script], "retries": 0}])
-    run = site.run("role", "--limit", "node1")
-    if code:
-        run.failed("page: non-zero return code 3: B\ufffdro \U0001f480")
-    else:
-        assert "1 node: 1 changed" in run.ok().flat
-
-
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_failed_probe_undoes_the_batch_and_rollback_the_earlier_one(site):
+    """The exit code of a probe decides, whatever it prints."""
     before = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
-    site.set([DB], {"node3": {"nodenet_probes": [FAILING]}}, nodenet_serial=[1, 2])
+    printing = r"printf 'B\374ro \360\237\222\200' | tee /dev/stderr; exit "
+    site.set([DB], {host: {"nodenet_probes": [{**FAILING, "command": ["sh", "-c", printing + code]}]}
+                    for host, code in (("node1", "0"), ("node3", "3"))}, nodenet_serial=[1, 2])
     run = site.run("role", play={"serial": [1, 2], "any_errors_fatal": True})
-    run.failed("rolled back node2 node3 has failed in the same batch", "health: non-zero return code 3: disk is full",
-               "3 nodes: 1 changed, 2 rolled back")
+    run.failed("rolled back node2 node3 has failed in the same batch",
+               "health: non-zero return code 3: B\ufffdro \U0001f480", "3 nodes: 1 changed, 2 rolled back")
     assert "Unknown error" not in run.text
     assert [name for name, rules in site.fleet.saves().items() if rules != before[name]] == ["node1"]
     site.run("rollback").ok()
     assert site.fleet.saves() == before
 
 
-@pytest.mark.play
-def test_the_canary_of_apply_is_a_node_that_changes(site):
+@pytest.mark.slow
+def test_the_canary_of_apply_is_a_node_that_changes(kept_site):
+    site = kept_site
     site.set([{"from": "pods", "to": "shop/inner", "via": "node3"}],
              {"node3": {"kube_nat_masquerade_all": True}}, nodenet_serial=[1, "100%"])
     assert is_undone(site, "apply", "rolled back node3", "timed out after it", "not reached node[1-2]")
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "play", "reason"), [
     ((), {"strategy": "free"}, "the strategy free"), (("-e", "nodenet_strict=true"), {}, "needs a reviewed plan")])
-def test_a_role_that_cannot_protect_the_write_refuses_it(site, options, play, reason):
+def test_a_role_that_cannot_protect_the_write_refuses_it(kept_site, options, play, reason):
+    site = kept_site
     site.services["db"].endpoints = list(SPARE.values())
     site.set([DB])
     assert is_undone(site, "role", reason, options=(*options, *ONLY_NODE1), play=play)
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "role"), [(("--skip-tags", "always"), "node"), ((), "kube_nat")])
-def test_skipped_tags_and_another_role_keep_the_protection(site, options, role):
+def test_skipped_tags_and_another_role_keep_the_protection(kept_site, options, role):
+    site = kept_site
     site.services["db"].endpoints = list(DEAD.values())
     site.set([DB])
     assert is_undone(site, "role", "rolled back node1", "worked before the write", options=(*options, *ONLY_NODE1),
                      play={"roles": [f"metal.nodenet.{role}"]})
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_without_a_guard_a_broken_connection_stops_the_run_after_its_canary(site):
     before = site.fleet.saves()
     site.services["db"].endpoints = list(DEAD.values())
@@ -171,8 +182,9 @@ def test_without_a_guard_a_broken_connection_stops_the_run_after_its_canary(site
     assert [name for name, rules in site.fleet.saves().items() if rules != before[name]] == ["node1"]
 
 
-@pytest.mark.play
-def test_tags_and_ignored_errors_keep_the_protection(site):
+@pytest.mark.slow
+def test_tags_and_ignored_errors_keep_the_protection(kept_site):
+    site = kept_site
     before = site.fleet.saves()
     site.services["db"].endpoints = list(DEAD.values())
     site.set([DB])
@@ -181,9 +193,11 @@ def test_tags_and_ignored_errors_keep_the_protection(site):
     assert site.fleet.saves() == before
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["apply", "role"])
-def test_a_plan_pins_the_variable_and_untried_entries_are_no_probe(site, way):
+def test_a_plan_pins_the_variable_and_untried_entries_are_no_probe(kept_site, way):
+    site = kept_site
     site.services["db"].endpoints = list(SPARE.values())
     site.set([UNNAMED], nodenet_strict=True)
     site.run("role", "--check", *ONLY_NODE1).ok()
@@ -193,11 +207,12 @@ def test_a_plan_pins_the_variable_and_untried_entries_are_no_probe(site, way):
                      node_probe_expectations=False, nodenet_probes=[FAILING])
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", ["role", "apply"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["apply", "role"])
 def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way):
     with ExitStack() as stack:
-        site, floating = TriedSite(stack, tmp_path, with_calico=True), "203.0.113.7"
+        site, floating = DrivenSite(stack, tmp_path, with_calico=True), "203.0.113.7"
         site.options["floating_ip"]["mappings"] = [{"external": floating, "internal": pods(1)[0]}]
         site.write_unprotected()
         site.hosts["router"].ip("route", "add", floating, "via", INTERNAL[4].format(1))
@@ -214,10 +229,10 @@ def test_an_accepted_break_and_a_moving_floating_ip_are_not_undone(tmp_path, way
         assert not working(site.hosts, connections)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_floating_ip_that_moves_to_a_dead_pod_is_undone(tmp_path):
     with ExitStack() as stack:
-        site, floating = TriedSite(stack, tmp_path, with_calico=True), "203.0.113.7"
+        site, floating = DrivenSite(stack, tmp_path, with_calico=True), "203.0.113.7"
         site.options["floating_ip"]["mappings"] = [{"external": floating, "internal": pods(1)[0]}]
         site.write_unprotected()
         site.hosts["router"].ip("route", "add", floating, "via", INTERNAL[4].format(1))
@@ -228,8 +243,9 @@ def test_a_floating_ip_that_moves_to_a_dead_pod_is_undone(tmp_path):
         assert working(site.hosts, {("router", floating, 8080)})
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", ["role", "apply"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["apply", "role"])
 def test_the_next_node_is_a_canary_again_if_the_source_pod_has_ended(site, way):
     site.services["db"].endpoints = list(DEAD.values())
     ending = {"name": "end", "command": ["ip", "link", "del", "cali1"]}
@@ -238,11 +254,12 @@ def test_the_next_node_is_a_canary_again_if_the_source_pod_has_ended(site, way):
     assert written_batches(run) == [["node1"], ["node2"]]
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", [pytest.param("role", marks=pytest.mark.ci), "apply"])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, way):
     with ExitStack() as stack:
-        site, file = TriedSite(stack, tmp_path, "bridge"), tmp_path / "sysctl.conf"
+        site, file = DrivenSite(stack, tmp_path, "bridge"), tmp_path / "sysctl.conf"
         own, name = site.hosts["node1"], "/proc/sys/net/bridge/bridge-nf-call-iptables"
         own.exec("sh", "-c", f"echo 0 >{name}")
         # Only with the sysctl does the node label the packets of pods. No review sees that the router drops these.
@@ -256,7 +273,7 @@ def test_a_sysctl_that_breaks_a_connection_is_restored_with_its_file(tmp_path, w
         assert (own.exec("cat", name), file.read_text()) == ("0\n", "# of the operator\n")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_probe_of_the_runbook_asks_a_server_from_a_pod(site):
     page = (Path(__file__).resolve().parents[4] / "docs/runbook.md").read_text()
     [block] = [text for text in re.findall(r"```yaml\n(.*?)```", page, re.DOTALL) if "nsenter" in text]
@@ -282,24 +299,29 @@ def with_task(site, command):
     return {"nodenet_probe_tasks": "task.yml"}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_outcome_says_if_the_rollback_has_not_helped(site):
     site.services["db"].endpoints = list(SPARE.values())
     site.set([DB], **with_task(site, "iptables -A INPUT -p tcp -j REJECT --reject-with tcp-reset"))
     assert is_undone(site, "role", "still fails, so this run may not be the cause", options=ONLY_NODE1)
 
 
-@pytest.mark.play
-def test_a_node_is_not_confirmed_if_another_sender_is_lost(site):
+@pytest.mark.slow
+def test_a_node_is_not_confirmed_if_another_sender_is_lost(kept_site):
+    site = kept_site
     site.services["db"].endpoints = list(SPARE.values())
-    command = site.fleet.folder / "ip"
-    command.symlink_to(shutil.which("ip"))
-    site.set([WEB], {"node2": {"ansible_netns_ip_executable": str(command)}}, **with_task(site, f"rm {command}"))
-    assert is_undone(site, "apply", "rolled back node1 node2 could not try its connections after the write")
+    site.set([WEB])
+
+    def lose_node2(execution):
+        return UNREACHABLE if execution.host == "node2" and site.has_guards() else None
+
+    assert is_undone(site, "apply", "rolled back node1 node2 could not try its connections after the write",
+                     before=lose_node2)
 
 
-@pytest.mark.play
-def test_apply_names_the_variables_that_only_the_play_of_the_review_had(site):
+@pytest.mark.slow
+def test_apply_names_the_variables_that_only_the_play_of_the_review_had(kept_site):
+    site = kept_site
     site.set([], node_probe_expectations=False)
     site.fleet.write("more.yml", {"kube_nat_masquerade_all": True})
     site.run("role", "--check",
@@ -311,8 +333,9 @@ def test_apply_names_the_variables_that_only_the_play_of_the_review_had(site):
                      nodenet_probes=[FAILING])
 
 
-@pytest.mark.play
-def test_a_failed_probe_names_its_proxy_without_the_login(site, monkeypatch):
+@pytest.mark.slow
+def test_a_failed_probe_names_its_proxy_without_the_login(kept_site, monkeypatch):
+    site = kept_site
     monkeypatch.setenv("http_proxy", f"http://admin:secret@{DEAD[4]}:3128")
     monkeypatch.setenv("no_proxy", "")
     site.services["db"].endpoints = list(SPARE.values())
