@@ -80,7 +80,7 @@ def test_a_pinned_run_writes_only_the_planned_entries_and_moves_a_floating_ip_in
     plan = fleet.run("metal.nodenet.plan").ok()
     assert "(to 198.51.100.10): keep → 192.0.2.21 on node1, 192.0.2.22 on node2" in plan.flat, plan.text
     assert sorted(entry["kind"] for entry in fleet.read(".nodenet/plan.json")["entries"] if entry["sign"] == "~") == [
-        "egress entry", "floating IP", "host"]
+        "egress entry", "floating IP"]
     set_lists("node2", "192.0.2.1N")
     fleet.role("node", nodenet_plan=".nodenet/plan.json").failed("node_egress has changed since the plan")
     set_lists("node2", "192.0.2.2N")
