@@ -17,7 +17,7 @@ DOCUMENTATION:
 EXAMPLES: |
   - name: Finish the batch
     ansible.builtin.include_tasks: finish.yml
-    when: lookup('metal.nodenet._conductor', 'has_next_round')
+    when: inventory_hostname in lookup('metal.nodenet._conductor', 'unfinished')
 
 RETURN:
   _raw:

@@ -32,8 +32,8 @@
 
 - name: Take the steps that remain
   ansible.builtin.include_tasks: finish.yml
-  when: lookup('metal.nodenet._conductor', 'has_next_round')
-  run_once: "{{ not lookup('metal.nodenet._conductor', 'has_next_round') }}"  # noqa: run-once[task]
+  when: inventory_hostname in lookup('metal.nodenet._conductor', 'unfinished')
+  run_once: "{{ not lookup('metal.nodenet._conductor', 'unfinished') }}"  # noqa: run-once[task]
 
 - name: Stop unless the batch is confirmed
   metal.nodenet._change_step:

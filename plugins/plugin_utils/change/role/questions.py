@@ -77,10 +77,9 @@ def _probing(_variables: _Variables) -> list[str]:
     return list(begun.hosts) if begun else []
 
 
-def _has_next_round(variables: _Variables) -> bool:
-    """Return whether a round is due that can begin. Only a host of the batch begins it, and all may have left."""
-    remaining = set(map(str, variables["ansible_play_hosts"]))
-    return not remaining.isdisjoint(running_batch().members) and next_round(current_entries()) is not None
+def _unfinished(_variables: _Variables) -> list[str]:
+    """Return the hosts of the running batch if a round is due. Only they can begin it, so no other may wait for it."""
+    return list(running_batch().members) if next_round(current_entries()) else []
 
 
 def _title(_variables: _Variables) -> str:
@@ -90,4 +89,4 @@ def _title(_variables: _Variables) -> str:
 
 QUESTIONS: Mapping[str, Callable[..., Any]] = {
     "after_look": _after_look, "has_unjoined": _has_unjoined, "batches": _batches, "lacks_canary": _lacks_canary,
-    "senders": _senders, "probing": _probing, "has_next_round": _has_next_round, "title": _title}
+    "senders": _senders, "probing": _probing, "unfinished": _unfinished, "title": _title}

@@ -95,8 +95,9 @@ def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_war
 @pytest.mark.parametrize(("task", "victim", "play"), [
     ({"ansible.builtin.meta": "end_host"}, "node1", {"serial": 1}),
     ({"ansible.builtin.meta": "end_host"}, "node3", {}),
+    ({"ansible.builtin.meta": "end_role"}, "node1", {}),
     ({"ansible.builtin.ping": None, "delegate_to": "gone", "vars": GONE}, "node1", {})],
-    ids=["next batch of the play", "last", "unreachable"])
+    ids=["next batch of the play", "last", "only the role", "unreachable"])
 def test_a_batch_whose_hosts_have_left_the_play_ends_the_run(site, task, victim, play):
     site.fleet.write("task.yml", [task])
     site.set([DB], {victim: {"nodenet_probe_tasks": "task.yml"}}, nodenet_commit_confirm_timeout=600)
