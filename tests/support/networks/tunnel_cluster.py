@@ -34,6 +34,7 @@ _TUNNELS = {FLANNEL: ("flannel.1", 1, 8472), CALICO: ("vxlan.calico", 4096, 4789
 _SYSCTLS = ("net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1",
             "net.bridge.bridge-nf-call-iptables=1", "net.bridge.bridge-nf-call-ip6tables=1",
             "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0")
+_WRITTEN_RULES = {}
 
 
 class TunnelCluster:
@@ -62,9 +63,19 @@ class TunnelCluster:
             self.add_routes(n)
             for address in (f"10.244.{n}.10", *([f"2001:db8:{n}::10"] if ipv6 else ())):
                 self.servers.listen(self.hosts[f"server{n}"], address, [8080])
-            result = self.nodes[f"node{n}"].module(cluster=str(self.cluster_file), node_name=f"node{n}",
-                                                   backend="nft", detect_local={"cidrs": ["10.244.0.0/16"]})
-            assert not result.get("failed"), result["msg"]
+            self._write_rules(f"node{n}")
+
+    def _write_rules(self, name):
+        """Run the module once for each node and cluster file, and load its rules in later clusters."""
+        host, key = self.nodes[name], (name, self.cluster_file.read_text())
+        if key in _WRITTEN_RULES:
+            for family, rules in _WRITTEN_RULES[key].items():
+                host.load(family, rules)
+            return
+        result = host.module(cluster=str(self.cluster_file), node_name=name, backend="nft",
+                             detect_local={"cidrs": ["10.244.0.0/16"]})
+        assert not result.get("failed"), result["msg"]
+        _WRITTEN_RULES[key] = host.saves()
 
     def write_items(self):
         """Write ``items`` to the cluster file, and return its path."""

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.expectations import expectation_findings
 from support.drivers.audits import audit_request, changes_between, with_changes
+from support.drivers.controller import Controller
 from support.networks.path_network import BLOCK, CLIENT, FAR, POD
 from support.networks.tried_site import DEAD, SPARE, TriedSite, pods, target
 
@@ -110,8 +111,6 @@ def test_a_service_that_changes_excuses_only_the_pods_that_come_and_go(site):
     assert failures(audited(site, [INNER, WEB], before, changes)) == {("node1", FAILS, "web")}
 
 
-@pytest.mark.play
-@pytest.mark.ci
 def test_real_connections_overrule_the_trace(site):
     """No trace shows the firewall of the router, or that nothing listens."""
     site.hosts["router"].iptables("-I", "INPUT", "-d", SPARE[4], "-j", "REJECT")
@@ -119,7 +118,7 @@ def test_real_connections_overrule_the_trace(site):
               {"from": "pods", "to": target(SPARE[4], 5432), "works": False, "name": "spare"},
               {"from": "pods", "to": target(SPARE[6], 5432), "works": False, "name": "open"},
               {"from": "outside", "to": target(DEAD[4], 5432), "via": "node1", "name": "outside"}])
-    site.run("verify", "--limit=node1", nodenet_connect=True).failed("Broken: node1")
+    Controller.of_site(site).run("verify", "node1", nodenet_connect=True).failed("Broken: node1")
     findings = reported(site)
     assert failures(findings) == {("node1", FAILS, "dead"), ("node1", OPEN, "open"), ("node1", FAILS, "outside"),
                                   ("node1", "expectation-doubtful", "outside")}
@@ -127,22 +126,21 @@ def test_real_connections_overrule_the_trace(site):
     assert "real connections fail" in findings["node1", UNKNOWN, "spare"]
 
 
-@pytest.mark.play
 def test_slices_and_archives_find_what_only_two_nodes_show(site):
     site.hosts["node2"].iptables("-I", "FORWARD", "-s", POD[4].format(1), "-p", "tcp", "--dport", "9000", "-j", "DROP")
     site.set([{"from": POD[4].format(1), "to": target(POD[4].format(2), 9000), "name": "pair"}])
+    run = Controller.of_site(site).run
     for name in ("node1", "node2"):
-        site.run("verify", f"--limit={name}", nodenet_dir=name).ok()
-    site.run("merge_reports", "--limit=node1,node2",
-             nodenet_reports=["node1/verify.json", "node2/verify.json"]).failed("Broken: node2", "--dport 9000")
+        run("verify", name, nodenet_dir=name).ok()
+    run("merge_reports", "node1", "node2",
+        nodenet_reports=["node1/verify.json", "node2/verify.json"]).failed("Broken: node2", "--dport 9000")
     assert reported(site).keys() == {("node2", FAILS, "pair")}
-    site.run("collect", "--limit=node1,node2", nodenet_archive="nodes.tar.gz").ok()
-    site.run("verify", "--limit=node1,node2", nodenet_saves="nodes.tar.gz").failed("Broken: node2", "--dport 9000")
+    run("collect", "node1", "node2").ok()
+    run("verify", "node1", "node2", nodenet_saves="reports/collected.tar.gz").failed("Broken: node2", "--dport 9000")
 
 
-@pytest.mark.play
 def test_no_fix_advises_a_write_that_breaks_an_entry(site):
     site.options["calico_masq"]["pools"] = [{"cidr": "10.245.0.0/16", "masquerade": True}]
     site.set([DATABASE])
-    run = site.run("verify", "--limit=node1").failed("Drift on: node1", "they would break expect:database")
+    run = Controller.of_site(site).run("verify", "node1").failed("Drift on: node1", "they would break expect:database")
     assert "write again" not in run.flat and not reported(site)

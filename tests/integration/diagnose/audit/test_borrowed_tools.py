@@ -124,7 +124,7 @@ def test_the_commands_of_felix_are_used(nft_node, own, image, dataplane):
                for note in notes)
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.usefixtures("no_standard_folders")
 @pytest.mark.parametrize("place", ["PATH", "bundle"])
 @pytest.mark.both_backends

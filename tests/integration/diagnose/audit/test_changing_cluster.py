@@ -83,7 +83,6 @@ def site(proxy_node, tmp_path, monkeypatch):
     return Site(proxy_node, tmp_path)
 
 
-@pytest.mark.sampled(every=2)
 def test_a_healthy_node_is_asked_once_and_returns_only_the_late_services(site):
     site.change(objects("10.244.1.6"))
     dual = service("dual", clusterIP="10.96.9.9", clusterIPs=["10.96.9.9", "fd00::9"], ipFamilies=["IPv4", "IPv6"])

@@ -9,8 +9,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod, Policy
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import interface_hash
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.peers import peers_of
+from support.drivers.controller import Controller
 from support.fakes.cluster_api import PATHS, TOKEN, api_server
-from support.harness.fleet import Fleet
 from support.networks.tunnel_cluster import HOST_GW, tunnel_cluster
 from support.samples.workloads import pod
 
@@ -50,9 +50,9 @@ def test_a_set_need_not_have_a_pod_that_is_no_longer_selected(tmp_path, monkeypa
             return items
 
         monkeypatch.setattr(api, "selected", change_after_the_last_list)
-        fleet = Fleet(tmp_path, cluster.nodes, node_name="node1", kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]},
-                      nodenet_cluster_api={"host": api.host, "api_key": TOKEN})
-        run = fleet.playbook("verify")
+        controller = Controller(tmp_path, cluster.nodes, kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]},
+                                nodenet_cluster_api={"host": api.host, "api_key": TOKEN})
+        run = controller.run("verify")
     assert not pending, run.text
-    findings = fleet.read(".nodenet/verify.json")["findings"]
+    findings = controller.report()["findings"]
     assert sorted(finding["code"] for finding in findings if finding["severity"] != "note") == codes, run.text

@@ -10,10 +10,11 @@ import shutil
 import subprocess
 
 import pytest
+from support.drivers.controller import Controller
 from support.harness.fleet import Fleet, cluster
 from support.harness.node import node
 
-HOSTS = ["node1", "node2", "node3"]
+HOSTS = ["node1", "node2", "node3", "node4"]
 
 
 def run_slice(fleet, host):
@@ -28,10 +29,10 @@ def run_slice(fleet, host):
     return stats
 
 
-@pytest.mark.slow
+@pytest.mark.play
 def test_the_slices_become_one_report_that_names_missing_nodes(tmp_path):
     with node() as good, node() as flushed:
-        fleet = Fleet(tmp_path, dict(zip(HOSTS, (good, flushed, good))), node_name="{{ inventory_hostname }}",
+        fleet = Fleet(tmp_path, dict(zip(HOSTS, (good, flushed, good, good))), node_name="{{ inventory_hostname }}",
                       nodenet_cluster_file=str(tmp_path / "cluster.json"), node_calico_nat=False)
         good.module(cluster=str(fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))), remote_src=True)
         good.iptables("-t", "nat", "-I", "OUTPUT", "-m", "comment", "--comment", "{{ 6 * 7 }}", "-j", "ACCEPT")
@@ -39,13 +40,12 @@ def test_the_slices_become_one_report_that_names_missing_nodes(tmp_path):
         assert [one["summary"] for one in stats.values()] == ["1 node: 1 ok", "1 node: 1 differs"]
         assert len(json.dumps(stats)) < 4000
 
-        fleet.playbook("merge_reports", **stats).failed(
-            "3 nodes: 1 ok, 1 differs, 1 failed", "node2 there are no rules of kube-proxy", "{{ 6 * 7 }}",
-            "node3 missing: no partial result has this node")
+        controller = Controller(tmp_path, fleet.nodes, nodenet_cluster_file="cluster.json", node_calico_nat=False)
+        controller.run("verify", "node3", nodenet_dir="third").ok()
+        fleet.playbook("merge_reports", nodenet_reports=["third/verify.json"], **stats).failed(
+            "4 nodes: 2 ok, 1 differs, 1 failed", "node2 there are no rules of kube-proxy", "{{ 6 * 7 }}",
+            "node4 missing: no partial result has this node")
         assert (tmp_path / ".nodenet/verify.html").exists()
-
-        fleet.playbook("verify", "--limit=node3", nodenet_dir="third").ok()
-        fleet.playbook("merge_reports", nodenet_reports=["third/verify.json"], **stats).failed("2 ok, 1 differs")
-        verdicts = {host: one["verdict"] for host, one in fleet.read(".nodenet/verify.json")["nodes"].items()}
-        assert verdicts == {"node1": "ok", "node2": "differs", "node3": "ok"}
-        fleet.playbook("merge_reports", nodenet_reports=["cluster.json"]).failed("cluster.json is not a result of")
+        verdicts = {host: one["verdict"] for host, one in controller.report()["nodes"].items()}
+        assert verdicts == {"node1": "ok", "node2": "differs", "node3": "ok", "node4": "failed"}
+        controller.run("merge_reports", nodenet_reports=["cluster.json"]).failed("cluster.json is not a result of")

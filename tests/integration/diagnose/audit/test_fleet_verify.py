@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
+from support.drivers.controller import Controller
 from support.fakes.cluster_api import TOKEN, ClusterApi, api_server
 from support.fakes.programs import kube_proxy
 from support.harness.fleet import Fleet, cluster, make_nodes
@@ -34,9 +34,8 @@ def nodes() -> Iterator[dict[str, Node]]:
 
 
 @pytest.fixture
-def fleet(tmp_path: Path, nodes: dict[str, Node]) -> Fleet:
-    return Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
-                 detect_local={"cidrs": ["10.244.0.0/16"]})
+def controller(tmp_path: Path, nodes: dict[str, Node]) -> Controller:
+    return Controller(tmp_path, nodes, nodenet_cluster_file="cluster.json")
 
 
 def without_calico(endpoints: Sequence[str], services: int = 2) -> dict[str, Any]:
@@ -45,43 +44,36 @@ def without_calico(endpoints: Sequence[str], services: int = 2) -> dict[str, Any
     return {**whole, "items": [item for item in whole["items"] if item["kind"] != "IPPool"]}
 
 
-def set_host(fleet: Fleet, host: str, **variables: Any) -> None:
-    """Set variables of one host in the inventory."""
-    inventory = yaml.safe_load((fleet.folder / "inventory.yml").read_text())
-    inventory["all"]["children"]["nodes"]["hosts"][host].update(variables)
-    (fleet.folder / "inventory.yml").write_text(yaml.safe_dump(inventory))
-
-
-def apply(fleet: Fleet, objects: Mapping[str, Any], *hosts: str, **options: Any) -> None:
+def apply(controller: Controller, objects: Mapping[str, Any], *hosts: str, **options: Any) -> None:
     """Write the rules for a cluster on some hosts."""
     for host in hosts:
-        (fleet.folder / f"{host}.json").write_text(json.dumps(objects))
-        done = fleet.nodes[host].module(cluster=str(fleet.folder / f"{host}.json"), remote_src=True, node_name=host,
-                                        **options)
+        (controller.folder / f"{host}.json").write_text(json.dumps(objects))
+        done = controller.nodes[host].module(cluster=str(controller.folder / f"{host}.json"), remote_src=True,
+                                             node_name=host, **options)
         assert not done.get("failed"), done["msg"]
 
 
 def table(run: PlaybookRun) -> list[str]:
-    """Return the lines from the table to the summary. Only the path of the page follows."""
-    *lines, page = [line for line in run.stdout.splitlines() if line]
-    assert page.endswith("/.nodenet/verify.html")
+    """Return the lines from the table on."""
+    lines = [line for line in run.stdout.splitlines() if line]
     return lines[next(at for at, line in enumerate(lines) if line.startswith("verdict ")):]
 
 
-def test_the_table_names_services_and_causes(fleet: Fleet) -> None:
+def test_the_table_names_services_and_causes(controller: Controller) -> None:
     objects = without_calico(["10.244.1.5", "10.244.2.5"])
-    fleet.write("cluster.json", objects)
-    apply(fleet, objects, "node1", "node2", "node3")
-    apply(fleet, without_calico(["10.244.1.5", "10.244.2.9"]), "node4")
-    apply(fleet, objects, "node5", masquerade_bit=20)
-    fleet.nodes["node3"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
-    set_host(fleet, "node5", kube_nat_masquerade_bit=14)
-    before = fleet.saves()
-    run = fleet.playbook("verify").failed("Drift on: node[3-5]. Could not be checked: no node")
-    assert fleet.saves() == before
+    controller.write("cluster.json", objects)
+    apply(controller, objects, "node1", "node2", "node3")
+    apply(controller, without_calico(["10.244.1.5", "10.244.2.9"]), "node4")
+    apply(controller, objects, "node5", masquerade_bit=20)
+    controller.nodes["node3"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
+    controller.of_hosts["node5"] = {"kube_nat_masquerade_bit": 14}
+    before = [host.saves() for host in controller.nodes.values()]
+    run = controller.run("verify").failed("Drift on: node[3-5]. Could not be checked: no node")
+    assert [host.saves() for host in controller.nodes.values()] == before
     version = re.search(r"^ok +(\S+)", run.stdout, re.MULTILINE)[1]
-    text, fixes = re.subn(r"(?m)^ +Fix: .*\n( {16}.*\n)*", "", "\n".join(table(run)))
+    text, fixes = re.subn(r"(?m)^ +Fix: .*\n( {16}.*\n)*", "", "\n".join(table(run)[:-2]))
     assert fixes >= 3 and "Fix: Check that kube-proxy or the service nodenet-follow runs" in run.flat
+    age = table(run)[-4].partition(" which was ")[2]
     assert text.splitlines() == [
         "verdict       kube-proxy  nodes",
         f"ok            {version:<12}node[1-2]",
@@ -96,49 +88,51 @@ def test_the_table_names_services_and_causes(fleet: Fleet) -> None:
         "                20",
         "              changed: KUBE-FORWARD, KUBE-MARK-MASQ, KUBE-POSTROUTING",
         "note: node[1-5]: delivery is not checked, because no ipv4 route leads to pods",
-        f"Compared with the file {fleet.folder}/cluster.json, which was " + table(run)[-2].partition(" which was ")[2],
+        f"Compared with the file {controller.folder}/cluster.json, which was {age}",
         "5 nodes: 2 ok, 3 differ",
     ]
-    # Each node has one line, the cluster has no Calico, and the error is above the table.
-    assert len(re.findall(r"^\w+: \[node2\]", run.stdout, re.MULTILINE)) == 1
     assert "Masquerade traffic" not in run.stdout
-    assert run.stdout.index("Drift on") < run.stdout.index("PLAY RECAP") < run.stdout.index("verdict ")
 
 
-@pytest.mark.slow
-@pytest.mark.ci
-def test_a_failed_node_hides_no_result(fleet: Fleet, tmp_path: Path) -> None:
+@pytest.mark.play
+def test_a_failed_node_hides_no_result(controller: Controller, tmp_path: Path) -> None:
+    fleet = Fleet(tmp_path, controller.nodes, node_name="{{ inventory_hostname }}", **controller.variables)
     fleet.write("cluster.json", without_calico(["10.244.1.5"]))
-    apply(fleet, without_calico(["10.244.1.5"]), "node1")
-    set_host(fleet, "node2", ansible_python_interpreter="/usr/bin/python9")
-    set_host(fleet, "node3", node_name="nod3")
-    set_host(fleet, "node4", ansible_netns_name="nodenet-none")
+    apply(controller, without_calico(["10.244.1.5"]), "node1")
+    (tmp_path / "host_vars").mkdir()
+    fleet.write("host_vars/node2.yml", {"ansible_python_interpreter": "/usr/bin/python9"})
+    fleet.write("host_vars/node3.yml", {"node_name": "nod3"})
+    fleet.write("host_vars/node4.yml", {"ansible_netns_name": "nodenet-none"})
     pages = {"/configz": '{"kubeproxy.config.k8s.io": {}}', "/proxyMode": "ipvs",
              "/metrics": 'kubernetes_build_info{git_version="v1.28.5"} 1\n'}
     with kube_proxy(fleet.nodes["node5"], tmp_path, pages):
         run = fleet.playbook("verify").failed("Could not be checked: node[2-4]")
-    text = " ".join(" ".join(table(run)).split())
+    *lines, page = table(run)
+    assert page.endswith("/.nodenet/verify.html")
+    text = " ".join(" ".join(lines).split())
     assert re.search(r"\bok \S+ node1 not compared - node5 kube-proxy 1.28 runs in ipvs mode on this node", text)
     assert "node2 the interpreter /usr/bin/python9 does not exist on the node. Set ansible_python_interpreter" in text
     assert "node3 node_name: there is no Node 'nod3' (nearest of 5: node" in text
     assert "Set node_name to the name of this node in the cluster" in text
     assert "node4 unreachable: There is no network namespace 'nodenet-none'" in text
     assert text.endswith("5 nodes: 1 ok, 1 not compared, 3 failed")
+    # Each node has one line, and the error is above the table.
+    assert len(re.findall(r"^\w+: \[node5\]", run.stdout, re.MULTILINE)) == 1
+    assert run.stdout.index("Could not be checked") < run.stdout.index("PLAY RECAP") < run.stdout.index("verdict ")
 
 
 @pytest.mark.slow
-@pytest.mark.ci
-def test_calico_is_compared_where_the_cluster_has_it(fleet: Fleet) -> None:
+def test_calico_is_compared_where_the_cluster_has_it(controller: Controller) -> None:
     objects = cluster(["10.244.1.5"], nodes=HOSTS)
-    fleet.write("cluster.json", objects)
-    apply(fleet, objects, *HOSTS)
-    set_host(fleet, "node2", node_calico_nat=False)
+    controller.write("cluster.json", objects)
+    apply(controller, objects, "node1", "node2")
+    controller.of_hosts["node2"] = {"node_calico_nat": False}
     for host in ("node1", "node2"):
-        fleet.nodes[host].iptables("-t", "nat", "-N", "cali-nat-outgoing")
-    run = fleet.playbook("verify", "--limit=node1,node2").failed("Drift on: node1. Could not be checked: no node")
+        controller.nodes[host].iptables("-t", "nat", "-N", "cali-nat-outgoing")
+    run = controller.run("verify", "node1", "node2").failed("Drift on: node1. Could not be checked: no node")
     assert "calico_masq: missing: " in run.flat
     # A failed module does not hide the differences of the others.
-    run = fleet.playbook("verify", "--limit=node1", kube_nat_lock_timeout=0).failed(
+    run = controller.run("verify", "node1", kube_nat_lock_timeout=0).failed(
         "Drift on: node1. Could not be checked: node1")
     assert "lock_timeout: 0 seconds is too short" in run.flat
     assert "calico_masq: missing: " in run.flat
@@ -148,12 +142,11 @@ def test_calico_is_compared_where_the_cluster_has_it(fleet: Fleet) -> None:
 
 
 @pytest.fixture
-def server(fleet: Fleet) -> Iterator[ClusterApi]:
+def server(controller: Controller) -> Iterator[ClusterApi]:
     """Run an API server, which is the source of the playbook."""
     with api_server({}) as one:
         set_objects(one, without_calico(["10.244.1.5"]))
-        fleet.set_variables(nodenet_cluster_api={"host": one.host, "api_key": TOKEN},
-                            node_name="{{ inventory_hostname }}", nodenet_recheck_delay=1)
+        controller.variables = {"nodenet_cluster_api": {"host": one.host, "api_key": TOKEN}, "nodenet_recheck_delay": 1}
         yield one
 
 
@@ -168,11 +161,11 @@ def set_objects(server: ClusterApi, objects: Mapping[str, Any]) -> None:
 
 @pytest.mark.slow
 def test_only_differences_that_remain_are_drift(
-    fleet: Fleet, server: ClusterApi, monkeypatch: pytest.MonkeyPatch
+    controller: Controller, server: ClusterApi, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old, new = without_calico(["10.244.1.5"]), without_calico(["10.244.1.6"])
-    apply(fleet, new, "node1", "node2", "node3")
-    fleet.nodes["node3"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
+    apply(controller, new, "node1", "node2", "node3")
+    controller.nodes["node3"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
     selected = server.selected
 
     def change_after_the_first_read(kind: str, query: dict[str, str]) -> list[dict[str, Any]]:
@@ -182,22 +175,23 @@ def test_only_differences_that_remain_are_drift(
         return items
 
     monkeypatch.setattr(server, "selected", change_after_the_first_read)
-    run = fleet.playbook("verify", "--limit=node1,node2,node3").failed("Drift on: node3.")
+    run = controller.run("verify", "node1", "node2", "node3").failed("Drift on: node3.")
     assert re.search(r"^ok +\S+ +node\[1-2\]\n", run.stdout, re.MULTILINE), run.stdout
 
     set_objects(server, old)
     monkeypatch.undo()
-    fleet.playbook("verify", "--limit=node2", nodenet_recheck_delay=0).failed("Drift on: node2.")
+    controller.run("verify", "node2", nodenet_recheck_delay=0).failed("Drift on: node2.")
     # Without the changes since the first read, the node may be ahead of the controller.
     server.faults[SLICES] = [None, *[500] * 1000]
-    fleet.playbook("verify", "--limit=node2").failed("Could not be checked: node2", "fault 500")
+    controller.run("verify", "node2").failed("Could not be checked: node2", "fault 500")
 
 
 @pytest.mark.slow
-def test_errors_of_the_api_name_problem_and_fix(fleet: Fleet, server: ClusterApi) -> None:
+def test_errors_of_the_api_name_problem_and_fix(controller: Controller, server: ClusterApi) -> None:
     server.faults["/api/v1/services"] = [403]
-    run = fleet.playbook("verify").failed("/api/v1/services: 403 fault 403 of the test. Allow the verb list for the "
-                                          "resource services")
-    assert "TASK [Compare the node" not in run.stdout
-    fleet.playbook("verify", nodenet_cluster_api={"host": "http://127.0.0.1:1", "api_key": TOKEN}).failed(
-        "cannot connect to the server", "Check host, kubeconfig and context, and the network")
+    run = controller.run("verify").failed(
+        "/api/v1/services: 403 fault 403 of the test. Allow the verb list for the resource services")
+    assert "verdict" not in run.stdout
+    controller.namespace = controller.nodes["node1"].name
+    controller.run("verify").failed("cannot connect to the server",
+                                    "Check host, kubeconfig and context, and the network")

@@ -10,8 +10,9 @@ import json
 import tarfile
 
 import pytest
+from support.drivers.controller import Controller
+from support.drivers.role import DrivenFleet
 from support.fakes.cluster_api import PATHS, TOKEN, api_server
-from support.harness.fleet import Fleet
 from support.networks.tunnel_cluster import HOST_GW, tunnel_cluster
 from support.samples.builders import endpoint, endpoint_slice, service
 from support.samples.workloads import SECRET, pod
@@ -54,13 +55,13 @@ def api(site):
         yield server
 
 
-def fleet_of(site, api=None):
+def controller_of(site, api=None):
     source = {"nodenet_cluster_api": {"host": api.host, "api_key": TOKEN}} if api else {}
-    return Fleet(site.folder, site.nodes, node_name="{{ inventory_hostname }}", nodenet_recheck_delay=0, **source)
+    return Controller(site.folder, site.nodes, nodenet_recheck_delay=0, **source)
 
 
-def faults_in(fleet):
-    findings = [finding for finding in fleet.read(".nodenet/verify.json")["findings"]
+def faults_in(controller):
+    findings = [finding for finding in controller.report()["findings"]
                 if finding["code"] != "no-endpoints"]
     faults = {name: (finding["code"], finding["severity"], finding["nodes"])
               for finding in findings for name in finding["subject"]}
@@ -69,9 +70,9 @@ def faults_in(fleet):
 
 
 def test_the_archive_of_a_cluster_has_its_faults_but_no_secrets(site, api):
-    fleet = fleet_of(site, api)
-    fleet.playbook("collect").ok()
-    assert faults_in(fleet) == FAULTS
+    controller = controller_of(site, api)
+    controller.run("collect").ok()
+    assert faults_in(controller) == FAULTS
     assert [path for path, _query in api.requests].count(PODS) == 1
     archive = str(site.folder / ".nodenet/collected.tar.gz")
     with tarfile.open(archive) as members:
@@ -79,23 +80,23 @@ def test_the_archive_of_a_cluster_has_its_faults_but_no_secrets(site, api):
     [snapshot] = (site.folder / ".nodenet/snapshots").glob("*.gz")
     assert "Pod" not in {item["kind"] for item in json.loads(gzip.decompress(snapshot.read_bytes()))["items"]}
 
-    fleet, saved = fleet_of(site), {"nodenet_saves": archive, "nodenet_cluster_file": archive}
-    fleet.playbook("verify", **saved).failed("Broken: node[1-2]")
-    assert faults_in(fleet) == FAULTS
-    run = fleet.playbook("explain", source="10.244.1.20", destination="default/typo", **saved)
+    controller, saved = controller_of(site), {"nodenet_saves": archive, "nodenet_cluster_file": archive}
+    controller.run("verify", **saved).failed("Broken: node[1-2]")
+    assert faults_in(controller) == FAULTS
+    run = controller.run("explain", source="10.244.1.20", destination="default/typo", **saved)
     assert "but pods have the labels app=server (no-matching-pods)" in " ".join(run.stdout.split())
 
 
 def test_explain_reads_the_pods_of_the_service_from_the_api(site, api):
-    run = fleet_of(site, api).playbook("explain", source="10.244.1.20", destination="default/wrongname")
+    run = controller_of(site, api).run("explain", source="10.244.1.20", destination="default/wrongname")
     assert "The pods have http (8080/tcp) (unknown-target-port)" in " ".join(run.stdout.split()), run.text
 
 
 def test_kinds_that_are_forbidden_are_one_note(site, api):
     api.errors.update({PODS: 403, NAMESPACES: 403})
-    fleet = fleet_of(site, api)
-    run = fleet.playbook("verify").ok()
-    findings = fleet.read(".nodenet/verify.json")["findings"]
+    controller = controller_of(site, api)
+    run = controller.run("verify").ok()
+    findings = controller.report()["findings"]
     assert {finding["severity"] for finding in findings} == {"note"}
     # The server of this test gets its token over plain HTTP.
     [warning] = [line for line in run.text.splitlines() if "WARNING" in line]
@@ -106,10 +107,11 @@ def test_kinds_that_are_forbidden_are_one_note(site, api):
 
 def test_a_file_without_pods_says_what_it_cannot_tell(site):
     site.items = [item for item in site.items if item["kind"] != "Pod"]
-    run = fleet_of(site).playbook("verify", nodenet_cluster_file=str(site.write_items())).ok()
+    run = controller_of(site).run("verify", nodenet_cluster_file=str(site.write_items())).ok()
     assert "because the input has no Pods: why services have no endpoints" in " ".join(run.stdout.split())
 
 
 def test_a_plan_does_not_read_pods(site, api):
-    fleet_of(site, api).playbook("plan").ok()
+    DrivenFleet(site.folder, site.nodes, node_name="{{ inventory_hostname }}",
+                nodenet_cluster_api={"host": api.host, "api_key": TOKEN}).playbook("plan", "--limit=node1").ok()
     assert not {PODS, NAMESPACES} & {path for path, _query in api.requests}

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments i
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack, unpack
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from support.fakes.neighbours import add_docker, add_flannel, add_local_dns, load_firewall
+from support.generators.some_cases import some_cases
 from support.networks.wired_node import (
     BRIDGED,
     HOST,
@@ -37,7 +38,9 @@ pytestmark = pytest.mark.slow
 
 PROXY = "kube_nat_chains"
 FIREWALLS = ("firewalld-nftables", "firewalld-iptables", "ufw")
-RECORDINGS = sorted((Path(__file__).parents[3] / "conformance" / "felix" / "cases").glob("*/*.ipset"))
+#: The first one has pods and floating IPs.
+RECORDINGS = sorted((Path(__file__).parents[3] / "conformance" / "felix" / "cases").glob("*/*.ipset"),
+                    key=lambda path: (path.parent.name != "c10-floating-ips", path))
 
 
 def alarms(wired, items, **options):
@@ -83,6 +86,7 @@ def test_vpn_with_rules_that_only_nft_can_show(tmp_path):
         assert not alarms(wired, items)
 
 
+@some_cases(3)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("network", ["flannel", "routed"])
 @pytest.mark.parametrize("firewall", FIREWALLS)
@@ -97,6 +101,7 @@ def test_firewall_that_is_set_up_for_kubernetes(firewall, network, proxy, tmp_pa
         assert alarms(wired, items) == []
 
 
+@some_cases(3)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("firewall", FIREWALLS)
 def test_firewall_that_is_not_set_up_is_the_cause(firewall, proxy, tmp_path):
@@ -111,6 +116,7 @@ def test_firewall_that_is_not_set_up_is_the_cause(firewall, proxy, tmp_path):
         assert [one for one in found if one.startswith("broken") and cause in one], found
 
 
+@some_cases(1)
 @pytest.mark.parametrize("proxy", PROXIES)
 def test_docker_beside_flannel(proxy, tmp_path):
     with wired_node(proxy, BRIDGED) as wired:
@@ -121,6 +127,7 @@ def test_docker_beside_flannel(proxy, tmp_path):
         assert alarms(wired, wired.objects()) == []
 
 
+@some_cases(1)
 @pytest.mark.parametrize("proxy", PROXIES)
 def test_node_local_dns(proxy, tmp_path):
     dns = Service(10, REMOTE)
@@ -153,7 +160,7 @@ def reaches(wired, address, seconds):
     return wired.servers.connect(wired.hosts[OUTSIDE], "tcp", ("", 0), (address, 8080), seconds)
 
 
-@pytest.mark.ci
+@some_cases(4)
 @pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: f"{path.parent.name}-{path.stem}")
 def test_recording_of_felix(recording, tmp_path):
     # In this case, Felix uses the bit that kube-proxy has by default.

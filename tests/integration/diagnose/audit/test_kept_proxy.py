@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 import os
+import shlex
 import time
 from contextlib import ExitStack
 
 import pytest
+from support.drivers.controller import Controller
 from support.fakes.programs import kube_proxy, running
 from support.networks.path_network import POD
 from support.networks.tried_site import TriedSite, pods
@@ -27,10 +29,14 @@ def site(tmp_path):
                                                       for version, text in POD.items()]
         created.options["service_loop_block"]["cidrs"].append("fd00:96::/112")
         created.services["web"].endpoints = pods(2)
-        created.write_unprotected()
+        created.write_unprotected(without=["node3"])
         created.set([], node_kube_nat=False, node_probe_expectations=False)
         created.start_proxy = lambda: stack.enter_context(running("kube-proxy", created.hosts["node1"], tmp_path))
         yield created
+
+
+def verify(site, *more_hosts):
+    return Controller.of_site(site).run("verify", "node1", *more_hosts)
 
 
 def reports(site):
@@ -42,11 +48,10 @@ def flush_services(site):
         site.hosts["node1"].iptables("-t", "nat", "-F", "KUBE-SERVICES", family=family)
 
 
-@pytest.mark.ci
 def test_an_audit_checks_the_services_of_a_running_kube_proxy_and_says_what_it_leaves_out(site):
     site.start_proxy()
     flush_services(site)
-    run = site.run("verify", "--limit=node1,node2").failed("Drift on: node1", "shop/db", "Fix: Restart kube-proxy")
+    run = verify(site, "node2").failed("Drift on: node1", "shop/db", "Fix: Restart kube-proxy")
     assert "2 nodes: 1 ok, 1 differs" in run.flat
     assert "note: node2: Services are not checked, because node_kube_nat is false" in run.flat
     for text in (run.flat, *reports(site)):
@@ -63,34 +68,34 @@ def test_an_old_export_passes_and_the_last_lines_say_what_was_not_compared(site,
     metrics = "".join(f"kubeproxy_sync_proxy_rules_last_{name}timestamp_seconds {time.time()}\n"
                       for name in ("queued_", ""))
     with kube_proxy(site.hosts["node1"], tmp_path, {"/metrics": metrics}):
-        run = site.run("verify", "--limit=node1").ok()
+        run = verify(site).ok()
         assert "the export is old" in run.flat and "Not compared: shop/inner:a" in run.flat
         assert "restart" not in run.flat.lower()
         nodes = [item for item in site.objects() if item["kind"] == "Node"]
         site.fleet.write(path.name, {"kind": "List", "items": nodes})
-        assert "the input has no Services" in site.run("verify", "--limit=node1").ok().flat
+        assert "the input has no Services" in verify(site).ok().flat
 
 
-def test_a_floating_ip_without_its_pod_is_broken_although_it_equals_the_file(site):
-    site.run("verify", "--limit=node1").ok()
-    site.remove_pod(1)
-    site.run("verify", "--limit=node1").failed("Broken: node1", "[floating-ip-dead]", *FLOATING.values())
+def test_a_floating_ip_is_drift_with_another_rule_and_broken_without_its_pod(site):
+    def set_rule(words):
+        site.hosts["node1"].iptables("-t", "nat", "-R", "cali-fip-dnat", "1", *words)
 
-
-def test_differing_rules_of_calico_name_the_address_and_the_fix(site):
-    site.hosts["node1"].iptables("-t", "nat", "-R", "cali-fip-dnat", "1", "-d", FLOATING[4], "-j", "DNAT",
-                                 "--to-destination", pods(2)[0])
-    run = site.run("verify", "--limit=node1").failed("Drift on: node1", "Fix: Review and write again")
+    [rule] = [shlex.split(line)[2:] for line in site.hosts["node1"].save("ipv4").splitlines()
+              if line.startswith("-A cali-fip-dnat ")]
+    set_rule(["-d", FLOATING[4], "-j", "DNAT", "--to-destination", pods(2)[0]])
+    run = verify(site).failed("Drift on: node1", "Fix: Review and write again")
     assert FLOATING[4] in run.flat.partition("affects: ")[2]
+    set_rule(rule)
+    verify(site).ok()
+    site.remove_pod(1)
+    verify(site).failed("Broken: node1", "[floating-ip-dead]", *FLOATING.values())
 
 
-@pytest.mark.parametrize("drop", [pytest.param("blocked range", marks=pytest.mark.ci), "policy"])
-def test_explain_names_the_missing_rule_before_a_catch_all_drop(site, drop):
+def test_explain_names_the_missing_rule_before_a_blocked_range_or_a_policy_that_drops(site):
     flush_services(site)
-    source = pods(1)[0]
-    if drop == "policy":
-        source = pods(1)[1]
-        site.hosts["node1"].iptables("-F", "FORWARD", family="ipv6")
-        site.hosts["node1"].iptables("-P", "FORWARD", "DROP", family="ipv6")
-    run = site.run("explain", source=source, destination="shop/inner").failed("no rule translates the cluster IP")
-    assert "BGPConfiguration" not in run.text and "Narrow" not in run.text
+    site.hosts["node1"].iptables("-F", "FORWARD", family="ipv6")
+    site.hosts["node1"].iptables("-P", "FORWARD", "DROP", family="ipv6")
+    for source in pods(1):
+        run = Controller.of_site(site).run("explain", source=source, destination="shop/inner")
+        run.failed("no rule translates the cluster IP")
+        assert "BGPConfiguration" not in run.text and "Narrow" not in run.text

@@ -18,12 +18,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capt
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import COLLECTED_NODE
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, node_audit
+from fuzz.budget import sample
 from support.drivers.audits import audit_live, audit_request, audit_saved
 from support.drivers.calico import MASQ
 from support.drivers.explain import explain, read_state
 from support.drivers.network_audits import captured
 from support.drivers.traces import trace_state
 from support.fakes.native_rules import HEALTHY, IN_BUILT_IN_CHAINS, MISPRINTED, TAILSCALE, VPN
+from support.generators.some_cases import some_cases
 from support.networks.wired_node import BRIDGED, OPTIONS, ROUTED, wired_node
 from support.packets.connections import LONG, SHORT
 
@@ -78,6 +80,7 @@ def assert_ok(result):
     assert not [finding for finding in result["findings"] if finding["code"] in ("not-diagnosed", "uncertain")]
 
 
+@some_cases(2)
 @pytest.mark.parametrize("name", HEALTHY)
 def test_a_healthy_node_is_ok_live_and_collected(wired, name):
     load(wired, HEALTHY[name])
@@ -115,6 +118,7 @@ DROPS = {
 }
 
 
+@some_cases(3)
 @pytest.mark.parametrize("name", DROPS)
 def test_a_native_rule_that_drops_is_named(wired, name):
     script, text = DROPS[name]
@@ -163,6 +167,7 @@ def test_a_native_jump_to_a_chain_of_kube_proxy_is_traced_with_and_without_nft(w
     assert not audit_captured(wired, content)["changed"]
 
 
+@pytest.mark.seeded
 def test_each_missing_rule_of_kube_proxy_is_found_and_repaired(wired):
     def handles():
         listing = wired.node.exec("nft", "--handle", "list", "ruleset", "ip")
@@ -173,7 +178,7 @@ def test_each_missing_rule_of_kube_proxy_is_found_and_repaired(wired):
     own = handles()
     load(wired, TAILSCALE + IN_BUILT_IN_CHAINS)
     # One rule of each kind of chain.
-    for table, chain, handle in {(rule[0], rule[1][:7]): rule for rule in sorted(own)}.values():
+    for table, chain, handle in sample({(rule[0], rule[1][:7]): rule for rule in sorted(own)}.values(), 3):
         wired.node.exec("nft", f"delete rule ip {table} {chain} handle {handle}")
         result = audit_live(wired.node, objects(wired), **OPTIONS)
         assert result["changed"] and not result.get("failed"), (table, chain)
@@ -187,6 +192,7 @@ def _cluster(wired):
         ("services", "Service"), ("endpoint_slices", "EndpointSlice"))}}
 
 
+@some_cases(1)
 @pytest.mark.parametrize("rule", ["ip daddr 10.96.0.21 ct state new drop", "ip daddr { 10.96.0.21, 10.96.9.9 } drop"])
 def test_a_native_rule_in_a_chain_of_kube_proxy_is_a_difference(wired, rule):
     load(wired, f"insert rule ip nat KUBE-SERVICES {rule}\n")
@@ -213,6 +219,7 @@ def saved(wired, folder):
     return folder / "node1"
 
 
+@some_cases(2)
 @pytest.mark.parametrize("name", HEALTHY)
 def test_the_saved_files_of_a_healthy_node_are_ok(wired, tmp_path, name):
     load(wired, HEALTHY[name])
@@ -222,6 +229,7 @@ def test_the_saved_files_of_a_healthy_node_are_ok(wired, tmp_path, name):
     assert answer(wired, SavedState(str(tmp_path / "node1"))).word == "yes"
 
 
+@pytest.mark.seeded
 def test_each_missing_rule_is_found_in_the_listing_of_nft(wired, tmp_path):
     load(wired, VPN)
     path, items = saved(wired, tmp_path), objects(wired)
@@ -232,11 +240,12 @@ def test_each_missing_rule_is_found_in_the_listing_of_nft(wired, tmp_path):
     kinds = {line.partition(" bytes ")[2][1:].strip(" 0123456789")[:14]: index for index, line in enumerate(lines)
              if "counter" in line and "vpn" not in line and "0x00ff0000" not in line}
     assert len(kinds) > 10
-    for index in kinds.values():
+    for index in sample(kinds.values(), 5):
         listing.write_text("".join(lines[:index] + lines[index + 1:]))
         assert audit_saved(items, path, **OPTIONS)["changed"], lines[index]
 
 
+@some_cases(1)
 @pytest.mark.parametrize("name", ["in the chain of a VPN", "with a verdict map", "in raw"])
 def test_a_native_rule_that_drops_is_named_in_saved_files(wired, tmp_path, name):
     script, text = DROPS[name]

@@ -29,8 +29,6 @@ from support.harness.fleet import cluster
 from support.harness.node import node
 from support.samples.builders import service
 
-pytestmark = pytest.mark.sampled(every=4)
-
 PROXY = "kube_nat_chains"
 
 
@@ -197,7 +195,6 @@ def compare(one, states, start, module=PROXY):
 
 
 @pytest.mark.slow
-@pytest.mark.sampled(every=2)
 def test_each_state_in_the_window_is_right_and_no_older_one(proxy_node, apply):
     without_web1 = [item for item in objects("10.244.1.7") if "web1" not in item["metadata"]["name"]]
     states = [objects("10.244.1.5"), objects("10.244.1.5", "10.244.1.6"), objects(), without_web1,

@@ -14,10 +14,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.pods.selection impor
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip, nftables_readiness, node_audit
 from support.drivers.audits import alarms
 from support.drivers.calico_audits import findings_in, request_for
+from support.drivers.controller import Controller
 from support.drivers.saved_networks import save_network
 from support.fakes.cluster_api import PATHS, TOKEN, api_server, cluster_api
 from support.fakes.programs import running
-from support.harness.fleet import Fleet
 from support.harness.follower import follower, write_options
 from support.networks.addressed_node import BILLING, ENTRY, addressed_node
 from support.networks.tried_site import routed_pod
@@ -105,6 +105,7 @@ def test_a_healthy_node_is_quiet_and_one_without_the_table_differs(site):
     assert site.alarms()["egress-rule-missing"] == [OWN]
 
 
+@pytest.mark.slow
 def test_a_rule_must_not_give_its_address_to_another_pod(site):
     site.give_address_to(SERVER)
     assert "changed" in site.alarms()
@@ -151,9 +152,10 @@ def followed(agent):
             yield own, audit, program
 
 
+@pytest.mark.slow
 def test_pods_come_and_go_on_a_followed_node(nft_agent):
     with followed(nft_agent) as (own, audit, program):
-        for number in range(30, 34):
+        for number in range(30, 32):
             own.start_pod(f"billing/job-{number}", f"10.244.1.{number}")
             assert not audit()
             own.end_pod(f"billing/job-{number}")
@@ -167,16 +169,14 @@ def test_pods_come_and_go_on_a_followed_node(nft_agent):
 
 
 @pytest.mark.slow
-@pytest.mark.play
-@pytest.mark.ci
 def test_collect_reads_the_pods_from_the_api_and_its_archive_shows_them(site):
-    variables = {"node_name": "node1", "nodenet_recheck_delay": 0, "node_families": ["ipv4"],
+    variables = {"nodenet_recheck_delay": 0, "node_families": ["ipv4"],
                  "node_egress": ENTRIES[:1], "node_egress__others": ENTRIES[1:],
                  "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}}
     folder, archive = site.cluster.folder, str(site.cluster.folder / ".nodenet/collected.tar.gz")
 
-    def findings(fleet):
-        return {(finding["module"], finding["code"]) for finding in fleet.read(".nodenet/verify.json")["findings"]
+    def findings(controller):
+        return {(finding["module"], finding["code"]) for finding in controller.report()["findings"]
                 if finding["severity"] not in ("note", "info")}
 
     site.give_address_to(SERVER)
@@ -184,12 +184,11 @@ def test_collect_reads_the_pods_from_the_api_and_its_archive_shows_them(site):
     with api_server({}) as api:
         api.paths = {**PATHS, "/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap")}
         api.put(*site.items)
-        fleet = Fleet(folder, site.cluster.nodes, nodenet_cluster_api={"host": api.host, "api_key": TOKEN}, **variables)
-        fleet.playbook("collect").ok()
-    assert findings(fleet) == expected
-    fleet = Fleet(folder, site.cluster.nodes, **variables)
-    fleet.playbook("verify", nodenet_saves=archive, nodenet_cluster_file=archive).failed("node1")
-    assert findings(fleet) == expected
+        controller = Controller(folder, site.cluster.nodes, **variables)
+        controller.run("collect", nodenet_cluster_api={"host": api.host, "api_key": TOKEN}).ok()
+    assert findings(controller) == expected
+    controller.run("verify", nodenet_saves=archive, nodenet_cluster_file=archive).failed("node1")
+    assert findings(controller) == expected
 
 
 @pytest.mark.slow

@@ -36,18 +36,14 @@ def after_verify(fleet, task, **variables):
     return fleet.run(str(fleet.write("own.yml", plays)), **variables)
 
 
-@pytest.mark.slow
-def test_drift_stops_the_run_without_an_error_block(fleet):
+@pytest.mark.play
+def test_drift_stops_the_run_without_an_error_block_and_the_plays_of_the_user_keep_theirs(fleet):
     run = after_verify(fleet, {"ansible.builtin.ping": None}).failed("Drift on: node1")
     assert run.code == 2
     for text in ("[ERROR]", "Origin:", "[WARNING]", "Own play"):
         assert text not in run.text
     assert run.stdout.count("TASK [") == 9
     assert not run.changed()
-
-
-@pytest.mark.slow
-def test_the_plays_of_the_user_keep_their_warnings_and_errors(fleet):
     after_verify(fleet, {"ansible.builtin.command": "false"}, nodenet_fail_on=["failed"]).failed(
         "[ERROR]: Task failed" if HAS_TRUST else "fatal: [node1]: FAILED!",
         "is using the discovered Python interpreter")

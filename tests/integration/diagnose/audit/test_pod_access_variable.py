@@ -8,9 +8,10 @@ from __future__ import annotations
 import json
 
 import pytest
+from support.drivers.role import drive
 from support.harness.fleet import cluster
 from support.harness.node import node
-from support.harness.playbooks import run_playbook, write_inventory
+from support.harness.playbooks import write_inventory
 
 pytestmark = pytest.mark.slow
 WARNING = "[WARNING]: nodenet_access applies only to the playbooks verify, explain, collect and nftables_readiness"
@@ -27,16 +28,16 @@ def folder(tmp_path):
 
 @pytest.mark.parametrize("playbook", ["plan", "rollback"])
 def test_other_playbooks_warn_and_use_the_connection_of_the_inventory(folder, playbook):
-    run = run_playbook(folder, f"metal.nodenet.{playbook}", "--check")
+    run = drive(folder, f"metal.nodenet.{playbook}", "--check")
     assert run.flat.count(WARNING) == 1 and run.count("unreachable") == {"node1": 0}, run.text
     assert playbook != "plan" or not run.code, run.text
 
 
 def test_pods_need_an_api(folder):
-    run_playbook(folder, "metal.nodenet.verify").failed("nodenet_access: pod needs the API of the cluster")
+    drive(folder, "metal.nodenet.verify").failed("nodenet_access: pod needs the API of the cluster")
 
 
 @pytest.mark.parametrize("playbook", ["verify", "explain", "apply"])
 def test_a_wrong_value_ends_the_run(folder, playbook):
-    run_playbook(folder, f"metal.nodenet.{playbook}", nodenet_access="ssh").failed(
+    drive(folder, f"metal.nodenet.{playbook}", nodenet_access="ssh").failed(
         "nodenet_access: 'ssh' is not one of inventory, pod")

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.all_
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import ClusterWorkloads
 from support.drivers.audits import alarms, audit_request
 from support.fakes.programs import kube_proxy, process, running
+from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
@@ -66,7 +67,6 @@ def flush(node):
     node.exec("nft", "flush", "ruleset")
 
 
-@pytest.mark.sampled(every=2)
 def test_the_rules_of_a_kube_proxy_that_is_down_decide(proxy_node, tmp_path):
     write(proxy_node, tmp_path, BEFORE)
     assert audit(proxy_node, BEFORE).keys() == {"agent-gone"}
@@ -104,7 +104,6 @@ def test_rules_beside_another_proxy_are_left_over_if_the_node_has_no_pod_of_kube
     assert "stale" in audit(nft_node, [*AFTER, PROXY_POD])
 
 
-@pytest.mark.sampled(every=2)
 def test_an_old_export_is_named_and_hides_no_damage(proxy_node, tmp_path):
     write(proxy_node, tmp_path, AFTER)
     with kube_proxy(proxy_node, tmp_path, metrics(queued_age=100, synced_age=99)):
@@ -128,7 +127,7 @@ def test_a_kube_proxy_that_is_behind_is_no_old_export(nft_node, tmp_path, queued
         assert audit(nft_node, AFTER, HOUR).keys() == {"stale", "not-delivered"}
 
 
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 @pytest.mark.parametrize(("family", "code"), [("IPv6", "stale"), ("", "export-old")])
 def test_a_later_change_excuses_only_its_own_family(proxy_node, tmp_path, family, code):
     write(proxy_node, tmp_path, AFTER)
@@ -139,7 +138,8 @@ def test_a_later_change_excuses_only_its_own_family(proxy_node, tmp_path, family
         assert audit(proxy_node, BEFORE, HOUR).keys() & {"stale", "export-old"} == {code}
 
 
-@pytest.mark.sampled(every=5)
+@pytest.mark.slow
+@some_cases(3)
 @pytest.mark.parametrize(("policy", "other_has", "other_age", "own_age", "is_stale"), [
     ("Cluster", "10.244.1.5", 100, 100, True), ("Cluster", "10.244.1.6", 100, 100, False),
     ("Local", "10.244.1.5", 100, 100, False), ("Cluster", "10.244.1.5", 2 * HOUR, 100, False),

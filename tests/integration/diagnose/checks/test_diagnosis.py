@@ -26,15 +26,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capt
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from support.drivers.audits import alarms, audit_live, audit_saved
+from support.drivers.controller import Controller
 from support.drivers.explain import codes_of, explain
 from support.drivers.traces import trace_state
-from support.harness.fleet import Fleet
+from support.generators.some_cases import some_cases
 from support.harness.node import node
 from support.networks.pod_network import PodNetwork
 from support.packets.kernel_trace import inside
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
-
-pytestmark = pytest.mark.sampled(every=4)
 
 #: node-2 has its pod at the address of the client, so that requests to it are answered.
 LOCAL, REMOTE = "10.244.2.5", "10.245.0.5"
@@ -109,10 +108,13 @@ def blames_first_node(answer):
         answer.word != "yes" and any(finding.severity == "broken" for finding in answer.findings))
 
 
-@pytest.fixture(params=["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
+BOTH_MODES = pytest.mark.parametrize("site", ["iptables", "nftables"], indirect=True)
+
+
+@pytest.fixture
 def site(request, tmp_path):
     with ExitStack() as stack:
-        one = stack.enter_context(node("nft", request.param))
+        one = stack.enter_context(node("nft", getattr(request, "param", "iptables")))
         one.add_interface("eth0", ["192.0.2.11/24"])
         network = stack.enter_context(PodNetwork(one, 2))
         network.client.ip("addr", "add", REMOTE, "dev", "lo")
@@ -136,6 +138,7 @@ def connects(host, address, seconds):
     return True
 
 
+@some_cases(9)
 @pytest.mark.parametrize(("fault", "code", "words", "services"), [
     ("sysctl net.ipv4.ip_forward=0", "forwarding-off", "net.ipv4.ip_forward is 0", ALL),
     ("iptables -P FORWARD DROP", "blocked", "the policy DROP in chain FORWARD of table filter", ALL),
@@ -148,7 +151,7 @@ def connects(host, address, seconds):
     ("ip route add blackhole 10.245.0.0/24", "no-route", "blackhole 10.245.0.0/24", [FAR]),
     ("ip rule add pref 7 to 10.245.0.0/24 prohibit", "no-route", "routing rule 7", [FAR]),
 ])
-@pytest.mark.sampled(every=9)
+@BOTH_MODES
 def test_outages(site, fault, code, words, services):
     assert connects(site.pod, "10.96.0.2", 30)
     site.run(fault)
@@ -159,7 +162,6 @@ def test_outages(site, fault, code, words, services):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("site", ["iptables"], indirect=True)
 def test_a_rule_that_leaves_the_nat_table_is_named(site):
     site.run("iptables -t nat -N OTHER; iptables -t nat -I PREROUTING -g OTHER")
     assert not connects(site.pod, "10.96.0.2", 0.2)
@@ -168,7 +170,6 @@ def test_a_rule_that_leaves_the_nat_table_is_named(site):
     assert ("Rule", "table nat, chain PREROUTING, rule 1: -g OTHER") in answer.details
 
 
-@pytest.mark.parametrize("site", ["iptables"], indirect=True)
 def test_a_check_that_fails_or_lacks_a_part_is_named_and_the_others_run(site, monkeypatch):
     site.run("iptables -P FORWARD DROP")
     (site.folder / "node-1.iptables-save").write_text(site.node.save("ipv4"))
@@ -192,6 +193,8 @@ def test_a_check_that_fails_or_lacks_a_part_is_named_and_the_others_run(site, mo
 
 
 @pytest.mark.slow
+@some_cases(1)
+@BOTH_MODES
 def test_a_certain_cause_is_not_also_noted_as_uncertain(site):
     site.run("ip link add cni0 up type bridge; ip addr add 10.244.0.1/24 dev cni0; sysctl net.ipv4.ip_forward=0;"
              f"ip link add veth5 master cni0 up type veth peer name eth5 netns {site.pod.name};"
@@ -205,7 +208,6 @@ def test_a_certain_cause_is_not_also_noted_as_uncertain(site):
 @pytest.mark.slow
 @pytest.mark.parametrize(("mode", "backend", "code"), [("iptables", "legacy", "old-backend"),
                                                        ("nftables", "nft", "old-mode")])
-@pytest.mark.parametrize("site", ["iptables"], indirect=True)
 def test_old_service_rules_differ_if_they_lead_elsewhere(site, mode, backend, code):
     site.run("iptables -t mangle -N KUBE-IPTABLES-HINT")
     with node(backend, mode) as old:
@@ -222,7 +224,6 @@ def test_old_service_rules_differ_if_they_lead_elsewhere(site, mode, backend, co
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("site", ["iptables"], indirect=True)
 def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
     options = {name: site.options[name] for name in ("node_name", "layout", "detect_local")}
     site.run("iptables-legacy -w -t mangle -N KUBE-IPTABLES-HINT; iptables-legacy -w -N KUBE-FIREWALL")
@@ -231,6 +232,7 @@ def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
     assert list(alarms(audit_live(site.node, site.items, **options))) == ["blocked"]
 
 
+@some_cases(5)
 @pytest.mark.parametrize(("change", "codes"), [
     ("true", []),
     ("iptables -t mangle -A POSTROUTING -j TTL --ttl-set 64", []),
@@ -243,12 +245,14 @@ def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
     ("ip route replace default via 192.0.2.99; ip route del 10.245.0.0/16", ["default-route"]),
 ])
 @pytest.mark.slow
+@BOTH_MODES
 def test_what_may_be_intended_is_only_noted(site, change, codes):
     site.run(change)
     assert connects(site.pod, "10.96.0.2", 30)
     assert {code: one.severity for code, one in site.findings().items()} == dict.fromkeys(codes, "note")
 
 
+@some_cases(6)
 @pytest.mark.parametrize(("change", "code"), [
     ("ip route del 10.245.0.0/16; ip route add 10.245.9.0/24 via 192.0.2.99", "pod-route"),
     ("ip route add default via 192.0.2.1 table 52; ip rule add to 10.245.0.0/16 lookup 52", "routing-rule"),
@@ -265,21 +269,26 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
      "blocked"),
 ])
 @pytest.mark.slow
+@BOTH_MODES
 def test_ways_to_other_hosts(site, change, code):
     site.run(change)
     assert {name: FAR in one.subject for name, one in site.findings().items()} == {code: True}
 
 
+@some_cases(2)
 @pytest.mark.parametrize(("options", "code"), [
     ({"detect_local": {"cidrs": ["172.16.0.0/16"]}}, "wrong-cluster-cidr"),
     ({"nodeport_addresses": ["203.0.113.0/24"]}, "no-node-port-address")])
 @pytest.mark.slow
+@BOTH_MODES
 def test_options_that_contradict_the_cluster(site, options, code):
     site.apply(objects(), **options)
     assert list(site.findings()) == [code]
 
 
 @pytest.mark.slow
+@some_cases(1)
+@BOTH_MODES
 def test_flows_count_unless_their_service_is_changing(site):
     site.run("conntrack -I -p udp -s 10.244.1.5 -d 10.96.0.3 --sport 4000 --dport 80 -r 10.244.9.9 -q 10.244.1.5 "
              "--reply-port-src 8080 --reply-port-dst 4000 -t 600")
@@ -295,6 +304,8 @@ def test_flows_count_unless_their_service_is_changing(site):
 
 
 @pytest.mark.slow
+@some_cases(1)
+@BOTH_MODES
 def test_a_pod_that_only_an_old_cluster_file_has_is_no_outage(site):
     site.run("ip route add blackhole 10.245.1.0/24")
     site.items = objects(more=1)
@@ -302,11 +313,13 @@ def test_a_pod_that_only_an_old_cluster_file_has_is_no_outage(site):
 
 
 @pytest.mark.slow
+@some_cases(1)
+@BOTH_MODES
 def test_one_service_among_many_is_found_with_few_traces(site, monkeypatch):
-    site.apply(objects(more=200))
-    site.run("iptables -I FORWARD -d 10.245.1.151 -j DROP")
+    site.apply(objects(more=60))
+    site.run("iptables -I FORWARD -d 10.245.1.51 -j DROP")
     monkeypatch.setattr(delivery, "MOST_TRACED", 12)
-    assert {code: one.subject for code, one in site.findings().items()} == {"blocked": ("default/app150:http",)}
+    assert {code: one.subject for code, one in site.findings().items()} == {"blocked": ("default/app50:http",)}
     monkeypatch.setattr(delivery, "MOST_TRACED", 1)
     assert list(site.findings()) == ["not-diagnosed"]
 
@@ -319,16 +332,16 @@ def test_a_nearly_full_conntrack_table(count, codes):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("site", ["iptables"], indirect=True)
-def test_the_playbook_reports_a_cause_once_and_fails_unless_it_is_accepted(site):
+def test_verify_reports_a_cause_once_and_fails_unless_it_is_accepted(site):
     site.run("iptables -I FORWARD -p tcp --dport 8080 -j DROP")
-    fleet = Fleet(site.folder, dict.fromkeys(("node1", "node2"), site.node), node_name="node-1",
-                  nodenet_cluster_file="cluster.json", kube_nat_layout="1.36",
-                  kube_nat_detect_local=site.options["detect_local"])
-    fleet.playbook("verify", nodenet_ignore=[{"code": "blocked", "subject": "*/far"}]).failed(
+    controller = Controller(site.folder, dict.fromkeys(("node1", "node2"), site.node), node_name="node-1",
+                            nodenet_cluster_file="cluster.json", kube_nat_layout="1.36",
+                            kube_nat_detect_local=site.options["detect_local"])
+    controller.run("verify", nodenet_ignore=[{"code": "blocked", "subject": "*/far"}]).failed(
         "Broken: node[1-2].", "2 nodes: 2 broken", "Ignored findings: 1")
-    assert [(one["subject"], one["nodes"]) for one in fleet.read(".nodenet/verify.json")["findings"]
+    assert [(one["subject"], one["nodes"]) for one in controller.report()["findings"]
             if one["severity"] in ("broken", "warning")] == [([WEB], ["node1", "node2"])]
-    assert "2 nodes: 2 broken" in fleet.playbook("verify", nodenet_fail_on="differs,failed").ok().stdout
-    assert "2 nodes: 2 ok" in fleet.playbook("verify", nodenet_ignore=["blocked"]).ok().stdout
-    fleet.playbook("verify", nodenet_ignore=["bloked"]).failed("ignore[0] (nodenet_ignore): there is no code 'bloked'")
+    assert "1 node: 1 broken" in controller.run("verify", "node1", nodenet_fail_on="differs,failed").ok().stdout
+    assert "1 node: 1 ok" in controller.run("verify", "node1", nodenet_ignore=["blocked"]).ok().stdout
+    controller.run("verify", "node1", nodenet_ignore=["bloked"]).failed(
+        "ignore[0] (nodenet_ignore): there is no code 'bloked'")

@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 from contextlib import ExitStack
+from functools import partial
 
 import pytest
 from support.drivers.explain import explain, read_state
 from support.drivers.network_audits import alarms_of, audit_states
+from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW, TunnelCluster
 
 pytestmark = pytest.mark.slow
@@ -56,29 +58,31 @@ def start(tmp_path):
         yield started
 
 
-def judge(cluster, source="10.244.1.20", destination="default/web2"):
-    """Return the alarms of an audit, and an answer of ``explain``."""
+def judge(cluster):
+    """Return the alarms of an audit, and a function that asks ``explain``."""
     states = {name: read_state(host) for name, host in cluster.nodes.items()}
-    return (alarms_of(audit_states(cluster.items, states, cluster.folder)),
-            explain(cluster.items, states.get, source, destination))
+    return alarms_of(audit_states(cluster.items, states, cluster.folder)), partial(explain, cluster.items, states.get)
 
 
+@some_cases(5)
 @pytest.mark.parametrize("name", ROUTES)
 def test_a_working_route_is_ok(start, name):
     cluster = start(*ROUTES[name])
     questions = [("10.244.1.20", "default/web2", "10.96.0.2", 80), ("10.244.1.20", "default/web1", "10.96.0.1", 80)]
     if cluster.cni == HOST_GW:
         questions.append(("2001:db8:1::20", "[2001:db8:2::10]:8080", "2001:db8:2::10", 8080))
+    alarms, ask = judge(cluster)
+    assert alarms == {}
     for source, destination, address, port in questions:
         assert cluster.connects("client1", address, port)
-        alarms, answer = judge(cluster, source, destination)
-        assert alarms == {}
+        answer = ask(source, destination)
         # Cilium's programs can drop what the routes would deliver.
         word, codes = ("unknown", {"other-proxy"}) if "Cilium" in name else ("yes", set())
         assert answer.word == word, answer.summary
         assert {finding.code for finding in answer.findings if finding.severity != "note"} == codes
 
 
+@some_cases(2)
 @pytest.mark.parametrize(("name", "damage"), [
     ("next hop", "ip nexthop del id 1"), ("next hop", "ip nexthop replace id 1 blackhole"),
     ("group", "ip nexthop del id 9"), ("IPv6 next hop of an IPv4 route", "ip nexthop del id 6"),
@@ -87,7 +91,8 @@ def test_a_missing_route_is_found(start, name, damage):
     cluster = start(*ROUTES[name])
     cluster.run("node1", damage)
     assert not cluster.connects("client1", "10.96.0.2", seconds=0.1)
-    alarms, answer = judge(cluster)
+    alarms, ask = judge(cluster)
+    answer = ask("10.244.1.20", "default/web2")
     assert ("node1", "no-route" if "blackhole" in damage else "no-peer-route") in alarms, alarms
     assert answer.word == "no", answer.summary
 
@@ -98,7 +103,8 @@ def test_what_cilium_does_in_ebpf_is_no_alarm(start):
                             "ip route add 10.244.$N.99 dev cilium_host scope link; for n in $N $M; do "
                             "ip route add 10.244.$n.0/24 via 10.244.$N.99 dev cilium_host src 10.244.$N.99; done")
     cluster.items = [item for item in cluster.items if "projectcalico" not in item["apiVersion"]]
+    alarms, ask = judge(cluster)
+    assert alarms == {}
     for destination in ("default/web1", "default/web2"):
-        alarms, answer = judge(cluster, destination=destination)
-        assert alarms == {}
+        answer = ask("10.244.1.20", destination)
         assert answer.word == "unknown" and "Cilium decides with eBPF programs" in answer.details[0][1], answer.details

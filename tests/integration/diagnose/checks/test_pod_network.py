@@ -8,8 +8,9 @@ from __future__ import annotations
 import json
 
 import pytest
+from support.drivers.controller import Controller
 from support.drivers.seen import Seen, check_healthy, everywhere, object_of
-from support.harness.fleet import Fleet
+from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node
 
@@ -21,7 +22,7 @@ FLANNEL_KEY = "flannel.alpha.coreos.com/"
 
 
 @pytest.mark.guarantee(4)
-@pytest.mark.sampled(every=6)
+@some_cases(4)
 @pytest.mark.parametrize(("options", "script"), [
     ({}, ""), ({"cni": CALICO}, ""), ({"cni": HOST_GW, "ipv6": True}, ""),
     # Docker beside flannel.
@@ -51,6 +52,7 @@ def test_cross_subnet_needs_no_tunnel_in_one_subnet(start_cluster):
 
 
 @pytest.mark.slow
+@some_cases(2)
 @pytest.mark.parametrize("leftover", ["no annotations", "cilium_host", "ovn0", "BGP"])
 def test_a_cluster_may_leave_all_pods_to_its_gateway(start_cluster, leftover):
     cluster = start_cluster(CALICO if leftover == "BGP" else FLANNEL)
@@ -86,7 +88,7 @@ def test_nodes_that_come_and_go_and_empty_blocks_are_no_alarm(start_cluster, cni
 
 
 @pytest.mark.guarantee(4)
-@pytest.mark.sampled(every=9)
+@some_cases(5)
 @pytest.mark.parametrize(("cni", "host", "script", "code", "pattern"), [
     (FLANNEL, "node1", "ip route del 10.244.2.0/24", "no-peer-route", r"route.*node2 \(10\.244\.2\.0/24\)"),
     (HOST_GW, "node1", "ip route del 10.244.2.0/24", "no-peer-route", r"route.*node2 \(10\.244\.2\.0/24\)"),
@@ -116,6 +118,7 @@ def test_the_outage_of_one_peer_is_broken(start_cluster, cni, host, script, code
 
 
 @pytest.mark.slow
+@some_cases(4)
 @pytest.mark.parametrize(("cni", "script", "code", "pattern"), [
     (FLANNEL, "ip link del flannel.1", "tunnel-missing", "tunnel flannel.1 does not exist"),
     (CALICO, "ip link set vxlan.calico down", "link-down", "vxlan.calico is down"),
@@ -163,6 +166,7 @@ def test_a_tunnel_that_all_nodes_lack(start_cluster):
 
 
 @pytest.mark.slow
+@some_cases(1)
 @pytest.mark.parametrize("changed", [{"vni": 7}, {"port": 4790}])
 def test_the_node_with_another_vni_or_port_is_named(start_cluster, changed):
     cluster = start_cluster(CALICO)
@@ -233,6 +237,7 @@ def test_pods_with_a_larger_mtu_than_the_tunnel_depend_on_icmp(start_cluster):
 
 
 @pytest.mark.slow
+@some_cases(1)
 @pytest.mark.parametrize("cni", [CALICO, HOST_GW])
 def test_an_uplink_with_a_smaller_mtu_than_those_of_its_neighbours(start_cluster, cni):
     cluster = start_cluster(cni)
@@ -330,14 +335,14 @@ def test_many_peers_share_one_finding_and_a_small_summary(start_cluster):
 def test_verify_compares_the_nodes_and_merges_its_slices(start_cluster, tmp_path):
     cluster = start_cluster()
     cluster.run("node1", "ip link set eth0 mtu 1400")
-    fleet = Fleet(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.cluster_file),
-                  node_name="{{ inventory_hostname }}", kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})
-    for name, hosts in (("first", "node1"), ("second", "node2,node3")):
-        fleet.playbook("verify", "--limit", hosts, nodenet_dir=str(tmp_path / name)).ok()
-    reports = [str(tmp_path / name / "verify.json") for name in ("first", "second")]
-    fleet.playbook("merge_reports", nodenet_reports=reports).failed("3 nodes: 2 ok, 1 broken")
-    merged = fleet.read(".nodenet/verify.json")
-    fleet.playbook("verify").failed("eth0 of node1 has the MTU 1400")
-    assert fleet.read(".nodenet/verify.json")["nodes"] == merged["nodes"]
+    controller = Controller(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.cluster_file),
+                            kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})
+    controller.run("verify", "node1", nodenet_dir="first").ok()
+    controller.run("verify", "node2", "node3", nodenet_dir="second").ok()
+    controller.run("merge_reports", nodenet_reports=["first/verify.json", "second/verify.json"]).failed(
+        "3 nodes: 2 ok, 1 broken")
+    merged = controller.report()
+    controller.run("verify").failed("eth0 of node1 has the MTU 1400")
+    assert controller.report()["nodes"] == merged["nodes"]
     assert "large-packets-lost" in (tmp_path / ".nodenet/verify.xml").read_text()
     assert len(json.dumps(merged["summaries"]["node1"])) < 1500

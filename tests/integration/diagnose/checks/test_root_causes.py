@@ -8,10 +8,9 @@ from __future__ import annotations
 import pytest
 from support.drivers.explain import explain, read_state
 from support.drivers.seen import Seen
+from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL
 from support.samples.workloads import pod
-
-pytestmark = pytest.mark.sampled(every=8)
 
 
 def set_options(cluster, cidr="10.244.0.0/16", **options):
@@ -19,6 +18,8 @@ def set_options(cluster, cidr="10.244.0.0/16", **options):
                                              detect_local={"cidrs": [cidr]}, **options).get("failed")
 
 
+@pytest.mark.slow
+@some_cases(2)
 @pytest.mark.parametrize(("chain", "options", "script", "fix"), [
     ("cali-pi-a", {"cidr": "10.42.0.0/16"}, "", "Set clusterCIDR"),
     ("cali-pi-a", {"cidr": "10.244.2.0/23"}, "", "Set clusterCIDR"),
@@ -40,6 +41,7 @@ def test_masquerading_hides_a_client_that_is_allowed(start_cluster, chain, optio
     assert not seen.explain("10.244.1.10").paths[0].problem.cause.fix.startswith(fix)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("cni", "labels", "agent"), [
     (CALICO, {"k8s-app": "calico-node"}, "calico-node"), (FLANNEL, {"app": "flannel"}, "flanneld")])
 def test_the_tunnel_is_missing_because_the_agent_cannot_start(start_cluster, cni, labels, agent):

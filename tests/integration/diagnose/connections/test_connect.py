@@ -20,7 +20,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.ans
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
+from support.drivers.controller import Controller
 from support.drivers.probes import explain_with_packets, survey
+from support.generators.some_cases import some_cases
 from support.harness.playbooks import run_playbook, write_inventory
 from support.networks.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW, tunnel_cluster
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -100,6 +102,7 @@ class Result:
         return self.measured[node, peer, family]
 
 
+@some_cases(1)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 def test_a_healthy_cluster_needs_one_round_and_has_no_finding(tmp_path, cni):
     with tunnel_cluster(tmp_path, cni) as cluster, dns(cluster):
@@ -185,6 +188,7 @@ def test_path_mtu_discovery_that_works_in_one_direction(cluster):
         assert Result(cluster).alarms == {("connection-doubtful", "node2")}
 
 
+@some_cases(2)
 @pytest.mark.parametrize(("node", "command", "note"), [
     ("node1", "iptables -I FORWARD -p icmp -j DROP", "echo requests between the pods get no reply"),
     ("node1", "iptables -I FORWARD -p icmp -m length --length 1000: -j DROP", "may drop large echo requests"),
@@ -219,6 +223,7 @@ def test_one_answer_does_not_prove_the_dns(tmp_path):
         assert Result(cluster).alarms == {("dns-silent", "node1")}
 
 
+@some_cases(1)
 @pytest.mark.parametrize("damage", [
     "ip route del 10.244.1.10; ip route del 10.244.1.20; iptables -t raw -A PREROUTING -i cali+ -m rpfilter --invert "
     "-j DROP", "iptables -I FORWARD -i cali+ -j DROP"])
@@ -292,6 +297,7 @@ def test_a_sidecar_proves_nothing(cluster):
     assert "a sidecar accepts each connection" in explain(cluster, "default/web2")[1]
 
 
+@some_cases(2)
 @pytest.mark.parametrize(("host", "command", "nodes", "note"), [
     ("server2", "iptables -A INPUT ! -s 10.244.2.1 -p tcp --syn -j DROP", None, "rules inside of the pods"),
     ("node2", f"{CILIUM_LINKS}; tc qdisc add dev flannel.1 root pfifo limit 0", None, "Cilium"),
@@ -345,6 +351,7 @@ def explain(cluster, destination, source="10.244.1.20"):
     return answer, "\n".join(format_answer(answer, 1000))
 
 
+@some_cases(2)
 @pytest.mark.parametrize(("destination", "source"), [
     ("default/web2", "10.244.1.20"), ("10.244.2.10:8080", "10.244.1.20"), ("default/web2", "node1")])
 def test_explain_no_longer_names_what_packets_have_proved(cluster, destination, source):
@@ -388,37 +395,38 @@ def test_explain_has_no_yes_if_the_endpoint_cannot_test_a_way_back_that_needs_ic
     assert (answer.word, "the path's MTU is 1450" in " ".join(format_answer(answer, 1000))) == ("unknown", True)
 
 
-def _inventory(cluster, **variables):
-    write_inventory(cluster.folder, cluster.nodes, ansible_become=False, nodenet_cluster_file=str(cluster.cluster_file),
-                    node_name="{{ inventory_hostname }}", kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]},
-                    **variables)
+def _variables(cluster):
+    return {"nodenet_cluster_file": str(cluster.cluster_file), "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}}
 
 
-def test_the_playbook_verify(cluster):
-    folder = cluster.folder
+@pytest.mark.play
+def test_the_playbook_verify_follows_a_failure_through_its_rounds_also_in_check_mode(cluster):
+    filter_on_switch(cluster, "ip saddr 192.0.2.11 udp dport 8472 drop")
+    write_inventory(cluster.folder, cluster.nodes, ansible_become=False, node_name="{{ inventory_hostname }}",
+                    nodenet_connect=True, **_variables(cluster))
     with dns(cluster):
-        _inventory(cluster, nodenet_connect=True)
-        run = run_playbook(folder, "metal.nodenet.verify", "--check").ok()
-        assert (run.text.count("TASK [Open or check"), "2 nodes: 2 ok" in run.text, run.changed()) == (1, True, False)
-        filter_on_switch(cluster, "ip saddr 192.0.2.11 udp dport 8472 drop")
-        run_playbook(folder, "metal.nodenet.verify").failed("1 ok, 1 broken",
-                                                            "lost between node1 and", "node1 to node2")
-    report = json.loads((folder / ".nodenet/verify.json").read_text())
+        run = run_playbook(cluster.folder, "metal.nodenet.verify", "--check")
+    assert not run.failed("1 ok, 1 broken", "lost between node1 and", "node1 to node2").changed()
+    report = json.loads((cluster.folder / ".nodenet/verify.json").read_text())
     assert report["summaries"]["node2"]["measured"]["ipv4"][0]["destination"] == "10.244.1.10:8080"
     assert [(cell["predicted"]["result"], cell["measured"]["result"]) for cell in report["matrix"]["cells"]
             if cell["target"]] == [("works", "fails")] * 2
-    assert "although the endpoint answers its own node" in (folder / ".nodenet/verify.html").read_text()
+    assert "although the endpoint answers its own node" in (cluster.folder / ".nodenet/verify.html").read_text()
 
-    run = run_playbook(folder, "metal.nodenet.verify", nodenet_connect=False).ok()
-    assert ("TASK [Open or check" in run.text, run.count("skipped")["node2"]) == (False, 0)
+
+def test_verify_tries_no_connection_without_the_switch_or_with_saved_files(cluster):
+    filter_on_switch(cluster, "udp dport 8472 drop")
+    controller = Controller(cluster.folder, cluster.nodes, **_variables(cluster))
+    controller.run("verify", nodenet_connect=False).ok()
+    assert "measured" not in controller.report()["summaries"]["node1"]
     for name, node in cluster.nodes.items():
-        (folder / f"{name}.iptables-save").write_text(node.save("ipv4"))
-    run = run_playbook(folder, "metal.nodenet.verify", nodenet_saves=str(folder)).ok()
+        (cluster.folder / f"{name}.iptables-save").write_text(node.save("ipv4"))
+    run = controller.run("verify", nodenet_connect=True, nodenet_saves=str(cluster.folder)).ok()
     assert "no real connection was tried: with nodenet_saves, no node is accessed" in run.flat
 
 
-def test_the_playbook_explain(cluster):
+def test_explain_fails_if_only_full_sized_packets_vanish(cluster):
     cluster.run("outside", "ip link set eth0-2 mtu 1400")
-    _inventory(cluster, source="10.244.1.20", destination="default/web2", nodenet_connect=True)
-    run_playbook(cluster.folder, "metal.nodenet.explain").failed(
+    controller = Controller(cluster.folder, cluster.nodes, **_variables(cluster), nodenet_connect=True)
+    controller.run("explain", source="10.244.1.20", destination="default/web2").failed(
         "Answer: Not always. Connections open, but their full-sized packets vanish", "(large-packets-lost)", "MTU")

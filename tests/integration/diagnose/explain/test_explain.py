@@ -23,8 +23,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from lab import objects
 from lab.network import NUMBERS, create_network
+from support.drivers.controller import Controller
 from support.drivers.explain import follow
 from support.drivers.probes import explain_with_packets
+from support.generators.some_cases import some_cases
 from support.harness.node import Node
 from support.harness.playbooks import run_playbook, write_inventory
 from support.packets.traffic import replying_server, run_server
@@ -90,6 +92,8 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     _check(_explain(hosts, "near"), "internalTrafficPolicy Local", "That agrees")
 
 
+@pytest.mark.slow
+@some_cases(4)
 @pytest.mark.parametrize(("node", "command", "expected"), [
     ("node2", "iptables-legacy -w -I FORWARD -s 10.244.2.10 -j DROP",
      ("replies are dropped (blocked)", "FORWARD, rule 1")),
@@ -114,7 +118,6 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     ("node1", "ip route replace 10.244.2.0/24 via 192.0.2.254", ("does not lead to node2", "no reply")),
     ("node1", "iptables-nft -t nat -I POSTROUTING -j SNAT --to 192.0.2.77", ("replies go to 192.0.2.77", "no reply")),
 ])
-@pytest.mark.sampled(every=18)
 def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple[str, ...]) -> None:
     hosts[node].exec("sh", "-ec", command)
     # What another proxy does is not known, so it is no cause.
@@ -141,7 +144,6 @@ def test_replies_bypass_the_first_node_without_masquerading(hosts: Hosts) -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_firewall_blocks_the_tunnel(hosts: Hosts) -> None:
     for own, other in ((1, 2), (2, 1)):
         hosts[f"node{own}"].exec("ip", "-batch", "-", text=f"""
@@ -185,46 +187,40 @@ def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:
     assert hosts["node1"].run_module(connection_probe, {**options, "port": 0})["msg"].startswith("port: 0 is not")
 
 
-def _write_inventory(hosts: Hosts, tmp_path: Path) -> None:
-    nodes = {f"host{number}": hosts[f"node{number}"] for number in NUMBERS}
-    write_inventory(tmp_path, nodes, node_name="node{{ inventory_hostname[-1] }}", ansible_become=False,
-                    source="shop/cart", destination="default/web2", service={"of": "another role"},
-                    nodenet_cluster_file=str(tmp_path / "cluster.json"))
-
-
-def test_the_playbook_with_live_nodes(hosts: Hosts, tmp_path: Path) -> None:
-    _write_inventory(hosts, tmp_path)
-    # Like ansible_host: "{{ inventory_hostname }}.example.org". Ansible evaluates that with the delegating host.
-    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True,
-                       ansible_netns_name="{{ namespaces[inventory_hostname] }}",
-                       namespaces={f"host{number}": hosts[f"node{number}"].name for number in NUMBERS}).ok()
-    _check(run.flat, "Answer: Yes.", "That agrees")
-    assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (7, 6, False)
-
-
-@pytest.mark.slow
 @pytest.mark.play
-def test_a_question_for_a_service_is_not_answered_for_the_destination(hosts: Hosts, tmp_path: Path) -> None:
-    _write_inventory(hosts, tmp_path)
-    run_playbook(tmp_path, "metal.nodenet.explain", service="default/web1").failed(
+def test_the_playbook_reads_each_node_on_its_own_host_and_evaluates_no_comment(hosts: Hosts, tmp_path: Path) -> None:
+    namespaces = {f"host{number}": hosts[f"node{number}"].name for number in NUMBERS}
+    write_inventory(tmp_path, {f"host{number}": hosts[f"node{number}"] for number in NUMBERS}, ansible_become=False,
+                    node_name="node{{ inventory_hostname[-1] }}", source="shop/cart", destination="default/web2",
+                    service={"of": "another role"}, nodenet_cluster_file=str(tmp_path / "cluster.json"))
+    hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "{{ 7 * 7 }}", "-j", "REJECT")
+    # Like ansible_host: "{{ inventory_hostname }}.example.org". Ansible evaluates that with the delegating host.
+    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True, namespaces=namespaces,
+                       ansible_netns_name="{{ namespaces[inventory_hostname] }}")
+    run.failed("Answer: No.", "Cause: node2:", "{{ 7 * 7 }}", "That agrees")
+    assert (run.text.count("TASK ["), "changed:" in run.text, "Origin:" in run.text) == (6, False, False)
+
+
+def _controller(hosts: Hosts, tmp_path: Path) -> Controller:
+    controller = Controller(tmp_path, {f"host{number}": hosts.get(f"node{number}") for number in NUMBERS},
+                            source="shop/cart", destination="default/web2", nodenet_cluster_file="cluster.json")
+    controller.of_hosts = {f"host{number}": {"node_name": f"node{number}"} for number in NUMBERS}
+    return controller
+
+
+def test_a_question_for_a_service_is_not_answered_for_the_destination(tmp_path: Path) -> None:
+    _controller({}, tmp_path).run("explain", service="default/web1").failed(
         "The variable service is no longer read. Use -e destination=default/web1")
 
 
 @pytest.mark.slow
-@pytest.mark.ci
-def test_the_playbook_with_unreachable_and_saved_nodes(hosts: Hosts, tmp_path: Path) -> None:
-    _write_inventory(hosts, tmp_path)
-    inventory = tmp_path / "inventory.yml"
-    inventory.write_text(inventory.read_text().replace(hosts["node2"].name, "nodenet-test-absent"))
-    run_playbook(tmp_path, "metal.nodenet.explain", destination="default/ingress", nodenet_max_nodes=2).failed(
+def test_unreachable_and_saved_nodes(hosts: Hosts, tmp_path: Path) -> None:
+    controller = _controller({**hosts, "node2": None}, tmp_path)
+    controller.run("explain", destination="default/ingress", nodenet_max_nodes=2).failed(
         "Answer: Unknown for some paths", "node2: the node could not be read", "node3: not read, because")
-
-    hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "{{ 7 * 7 }}", "-j", "DROP")
+    hosts["node2"].iptables("-I", "FORWARD", "-j", "DROP")
     for name in ("node1", "node2"):
         (tmp_path / f"{name}.iptables-save").write_text(hosts[name].save("ipv4"))
-    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=str(tmp_path),
-                       kube_nat_detect_local={"cidrs": ["172.16.0.0/16"]})
-    run.failed("Answer: No. A prediction", "Cause: node2:",
-               "{{ 7 * 7 }}", "Warning: node1: kube-proxy's clusterCIDR 172.16.0.0/16")
-    assert "Origin:" not in run.text
+    controller.run("explain", nodenet_saves=str(tmp_path), kube_nat_detect_local={"cidrs": ["172.16.0.0/16"]}).failed(
+        "Answer: No. A prediction", "Cause: node2:", "Warning: node1: kube-proxy's clusterCIDR 172.16.0.0/16")
     assert "<code>blocked</code>" in (tmp_path / ".nodenet/explain.html").read_text()

@@ -14,9 +14,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.pat
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.resolving import NameLookup
+from support.drivers.controller import Controller
 from support.drivers.explain import read_state
 from support.drivers.probes import run_request
-from support.harness.playbooks import run_playbook, write_inventory
 from support.harness.waiting import wait_until
 from support.networks.pod_programs import add_pod, run_program
 from support.networks.pod_programs import ask as ask_about_address
@@ -128,9 +128,9 @@ def test_a_pipe_in_the_container_does_not_block(cluster):
     assert ask(cluster, "web2:80")[0] == "yes"
 
 
-def test_the_playbook(cluster):
-    write_inventory(cluster.folder, cluster.nodes, ansible_become=False, node_name="{{ inventory_hostname }}",
-                    nodenet_cluster_file=str(cluster.write_items()), source="default/cart", destination="web2:80")
-    run = run_playbook(cluster.folder, "metal.nodenet.explain", nodenet_connect=True).ok()
+def test_explain_resolves_a_name_only_for_a_source_in_the_cluster(cluster):
+    controller = Controller(cluster.folder, cluster.nodes, nodenet_cluster_file=str(cluster.write_items()),
+                            source="default/cart", destination="web2:80")
+    run = controller.run("explain", nodenet_connect=True).ok()
     assert "as web2.default.svc.cluster.local to 10.96.0.2" in run.flat and "Real connection: connected" in run.flat
-    run_playbook(cluster.folder, "metal.nodenet.explain", source="192.0.2.254").failed("only for a source in the")
+    controller.run("explain", source="192.0.2.254").failed("only for a source in the")

@@ -25,8 +25,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.rule_search import RuleSearch
+from support.drivers.controller import Controller
+from support.generators.some_cases import some_cases
 from support.harness.node import node
-from support.harness.playbooks import run_playbook, write_inventory
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW, calico_object
 from support.samples.builders import service
 
@@ -92,10 +93,11 @@ def _expect(answer, word, *parts):
     assert (answer[0], [part for part in parts if part not in answer[1]]) == (word, []), answer[1]
 
 
+@pytest.mark.slow
+@some_cases(2)
 @pytest.mark.parametrize(("cni", "ipv6", "dataplane"), [
-    (HOST_GW, False, "iptables"), pytest.param(HOST_GW, True, "nftables", marks=[pytest.mark.slow, pytest.mark.ci]),
-    pytest.param(FLANNEL, True, "iptables", marks=pytest.mark.slow),
-    pytest.param(CALICO, False, "nftables", marks=pytest.mark.slow)])
+    (HOST_GW, False, "iptables"), (HOST_GW, True, "nftables"), (FLANNEL, True, "iptables"),
+    (CALICO, False, "nftables")])
 def test_a_floating_ip_is_followed_from_each_client(routed, cni, ipv6, dataplane):
     cluster = routed(cni, ipv6)
     address, server, far, pods = ((FLOATING6, SERVER6, CLIENT6, "2001:db8:{}::20") if ipv6 else
@@ -141,6 +143,7 @@ def test_a_mapping_with_an_address_on_several_nodes(routed):
 
 
 @pytest.mark.slow
+@some_cases(1)
 @pytest.mark.parametrize("cni", [HOST_GW, CALICO])
 def test_faults_of_a_floating_ip(routed, cni):
     cluster = routed(cni)
@@ -222,21 +225,16 @@ def test_loops_of_unused_service_addresses(routed):
 
 
 @pytest.mark.slow
-@pytest.mark.play
-@pytest.mark.ci
-def test_the_playbook_reads_the_inventory_and_searches_the_rules(routed, tmp_path):
+def test_explain_reads_the_inventory_and_searches_the_rules(routed, tmp_path):
     cluster = routed()
-    write_inventory(tmp_path, cluster.nodes, ansible_become=False, nodenet_cluster_file=str(cluster.write_items()),
-                    destination=f"{FLOATING}:8080")
-    (tmp_path / "host_vars").mkdir()
-    variables = tmp_path / "host_vars/node2.yml"
-    variables.write_text(f"calico_nat_floating_ip_mappings: [{{external: {FLOATING}, endpoint: shop/mail}}]")
-    run_playbook(tmp_path, "metal.nodenet.explain", source=CLIENT).failed(
-        "Answer: No.", "node2: no rule translates the floating IP")
-    variables.unlink()
+    controller = Controller(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.write_items()), source=CLIENT,
+                            destination=f"{FLOATING}:8080")
+    controller.of_hosts["node2"] = {
+        "calico_nat_floating_ip_mappings": [{"external": FLOATING, "endpoint": "shop/mail"}]}
+    controller.run("explain").failed("Answer: No.", "node2: no rule translates the floating IP")
+    controller.of_hosts["node2"] = {}
     _map(cluster, "node2", (FLOATING, SERVER))
-    run = run_playbook(tmp_path, "metal.nodenet.explain", source=CLIENT).ok()
-    assert "Only the rules of node2" in run.flat
+    assert "Only the rules of node2" in controller.run("explain").ok().flat
 
 
 def _write(cluster, module, **options):
@@ -245,9 +243,10 @@ def _write(cluster, module, **options):
     assert not result.get("failed"), result["msg"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("address", "server", "far", "neighbour"), [
     ("192.0.2.25", SERVER, CLIENT, "10.244.1.20"),
-    pytest.param(FLOATING6, SERVER6, CLIENT6, "2001:db8:1::20", marks=pytest.mark.slow)])
+    (FLOATING6, SERVER6, CLIENT6, "2001:db8:1::20")])
 def test_the_keys_of_a_floating_ip_are_explained(routed, address, server, far, neighbour):
     cluster = routed(ipv6=":" in address)
     _write(cluster, floating_ip, mappings=[{"external": address, "internal": server, "outgoing": True,

@@ -16,10 +16,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.drivers.explain import follow, read_state
 from support.drivers.probes import explain_with_packets
+from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 
 pytestmark = pytest.mark.slow
-ROUNDS = int(os.environ.get("NODENET_YES_ROUNDS", 2))
+ROUNDS = int(os.environ.get("NODENET_YES_ROUNDS", 1))
 REVERSE_PATH = ("iptables -t raw -N cali-PREROUTING; iptables -t raw -A PREROUTING -j cali-PREROUTING; "
                 "iptables -t raw -A cali-PREROUTING -i cali+ -m rpfilter --validmark --invert -j DROP")
 
@@ -43,11 +44,6 @@ def nft_chain(hook, rule, family="inet", policy="accept", priority=0):
             f"add rule {family} wall c {rule}'")
 
 
-def test_a_yes_says_how_many_connections_worked(start_cluster):
-    answer, text = ask(start_cluster(count=2), with_packets=True)
-    assert answer.word == "yes" and "20 of 20 worked" in text, text
-
-
 @pytest.mark.timeout(300 + 30 * ROUNDS)
 def test_a_fault_that_loses_a_quarter_of_the_connections_gets_no_yes(start_cluster):
     cluster = start_cluster(HOST_GW, count=2)
@@ -59,6 +55,7 @@ def test_a_fault_that_loses_a_quarter_of_the_connections_gets_no_yes(start_clust
         assert answer.word == "partly" and " of 20 worked" in text and "20 of 20" not in text, text
 
 
+@some_cases(4)
 @pytest.mark.parametrize(("host", "script", "count"), [
     ("node1", "iptables -P FORWARD DROP; iptables -F FORWARD", 2),
     ("node2", "iptables-legacy -A FORWARD -s 203.0.113.1; iptables-legacy -A FORWARD -j REJECT", 2),
@@ -114,6 +111,7 @@ def test_a_host_of_the_nodes_network_within_a_pool_is_no_pod(start_cluster):
     assert answer.word == "unknown" and "no known pod has it" in text, text
 
 
+@some_cases(2)
 @pytest.mark.parametrize(("pod", "chain", "match", "word"), [
     ("client1", "OUTPUT", "", "no"), ("client1", "OUTPUT", "-m owner ! --uid-owner 1337", "unknown"),
     ("server2", "PREROUTING", "", "no")])

@@ -9,13 +9,14 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import MOST, UnverifiedPaths
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.survey import Survey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.last_line import unverified_paths_line
+from support.drivers.controller import Controller
 from support.drivers.seen import Seen, everywhere, object_of
-from support.harness.playbooks import run_playbook, write_inventory
+from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 
-@pytest.mark.sampled(every=5)
+@some_cases(2)
 @pytest.mark.parametrize(("cni", "script"), [
     (HOST_GW, "ip route del 10.244.2.0/24; ip link set cni0 down; ip link set cni0 name kube-bridge up"),
     (HOST_GW, "ip route replace 10.244.2.0/24 via 192.0.2.254"), (FLANNEL, CILIUM_LINKS),
@@ -35,14 +36,14 @@ def test_the_printed_command_tests_each_unverified_path(start_cluster):
         del object_of(cluster, "Node", name)["metadata"]["annotations"]
     cluster.run("outside", "sysctl -qw net.ipv4.ip_forward=1; for m in 1 2 3 4 5; do "
                            "ip route add 10.244.$m.0/24 via 192.0.2.1$m; done")
-    write_inventory(cluster.folder, cluster.nodes, ansible_become=False, node_name="{{ inventory_hostname }}",
-                    nodenet_cluster_file=str(cluster.write_items()), kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})
-    last = run_playbook(cluster.folder, "metal.nodenet.verify").ok().stdout.strip().splitlines()[-1]
+    controller = Controller(cluster.folder, cluster.nodes, nodenet_cluster_file=str(cluster.write_items()),
+                            kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})
+    last = controller.run("verify").ok().stdout.strip().splitlines()[-1]
     assert last.startswith("On 5 of 5 nodes") and last.endswith("metal.nodenet.verify -e nodenet_connect=true")
-    assert "unverified" not in run_playbook(cluster.folder, "metal.nodenet.verify", nodenet_connect=True).ok().flat
+    assert "unverified" not in controller.run("verify", nodenet_connect=True).ok().flat
     # These two are not in each other's sample.
     cluster.run("outside", "ip rule add from 10.244.1.0/24 to 10.244.4.0/24 blackhole")
-    run_playbook(cluster.folder, "metal.nodenet.verify", nodenet_connect=True).failed("node1 to node4")
+    controller.run("verify", nodenet_connect=True).failed("node1 to node4")
 
 
 @pytest.mark.parametrize(("count", "least", "most"), [(40, 39, 39), (200, 64, 67)])

@@ -11,13 +11,13 @@ import tarfile
 
 import pytest
 import yaml
+from ansible_collections.metal.nodenet.plugins.inventory.cluster import _read_nodes
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 from support.drivers.audits import audit_saved
+from support.drivers.controller import Controller
+from support.drivers.role import DrivenFleet
 from support.generators.saved_forms import pack_files
-from support.harness.ansible_cli import run_ansible
-from support.harness.fleet import Fleet
-from support.harness.playbooks import PlaybookRun, run_playbook, write_inventory
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 NODE = {**kubernetes_node("node1", None, [{"type": "InternalIP", "address": "192.0.2.11"}], "v1.34.3"),
@@ -81,10 +81,11 @@ def bundle(nft_node, tmp_path):
 
 
 def offline(folder, saves, playbook="verify", cluster=None, **variables):
-    (folder / "saved.nodenet.yml").write_text(f"plugin: metal.nodenet.cluster\ncluster: {cluster or saves}\n")
-    done = run_ansible("ansible-playbook", "-i", "saved.nodenet.yml", f"metal.nodenet.{playbook}",
-                       "-e", json.dumps({"nodenet_saves": saves, **variables}), folder=folder)
-    return PlaybookRun(done.returncode, done.stdout, done.stderr)
+    """Run a playbook on saved files, with the hosts and the source that the inventory plugin gives it."""
+    source = {"file": [str(folder / (cluster or saves))]}
+    controller = Controller(folder, {node["name"]: None for node in _read_nodes(source)},
+                            nodenet_inventory_cluster=source)
+    return controller.run(playbook, nodenet_saves=str(folder / saves), **variables)
 
 
 def findings(folder):
@@ -150,10 +151,10 @@ def test_collect_gives_the_results_of_the_nodes_without_secrets(bundle, nft_node
     nft_node.add_interface("cni0", ["10.244.1.1/24"])
     nft_node.ip("route", "add", "default", "via", "192.0.2.1")
     nft_node.exec("sysctl", "-w", "net.ipv4.ip_forward=0")
-    write_inventory(tmp_path, {"node1": nft_node}, nodenet_cluster_file="all.json", node_name="node1")
-    question = {"source": "shop/cart", "service": "default/web"}
-    assert "1 node: 1 broken" in run_playbook(tmp_path, "metal.nodenet.collect").ok().flat
-    expected, answer = findings(tmp_path), run_playbook(tmp_path, "metal.nodenet.explain", **question).failed("forward")
+    controller = Controller(tmp_path, {"node1": nft_node}, nodenet_cluster_file="all.json")
+    question = {"source": "shop/cart", "destination": "default/web"}
+    assert "1 node: 1 broken" in controller.run("collect").ok().flat
+    expected, answer = findings(tmp_path), controller.run("explain", **question).failed("forward")
 
     nft_node.exec("sysctl", "-w", "net.ipv4.ip_forward=1")
     path = tmp_path / ".nodenet/collected.tar.gz"
@@ -172,7 +173,7 @@ def test_names_and_comments_stay_text_and_versions_may_be_numbers(bundle, nft_no
     moved = endpoint_slice({**endpoint("10.244.1.6"), "targetRef": {"kind": "Pod", "name": text}})
     (tmp_path / "new.json").write_text(json.dumps({"kind": "List", "items": [NODE, service(), moved]}))
     nft_node.iptables("-t", "nat", "-A", "KUBE-MARK-MASQ", "-m", "comment", "--comment", text)
-    fleet = Fleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="new.json", kube_nat_layout=1.30)
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="new.json", kube_nat_layout=1.30)
     outputs = [fleet.playbook("plan").ok().text, (tmp_path / ".nodenet/plan.md").read_text(),
                fleet.role("kube_nat", "--check", "--diff", kube_nat_cluster=str(tmp_path / "new.json")).ok().text]
     assert not any("\x1b[2J" in one or "# <b>" in one.replace("\\n# <b>", "") for one in outputs)

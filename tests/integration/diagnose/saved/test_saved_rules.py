@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.inventory.cluster import _read_nodes
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_host_ips,
     calico_masq,
@@ -20,9 +21,9 @@ from ansible_collections.metal.nodenet.plugins.modules import (
 )
 from conformance.cases import all_cases
 from support.drivers.calico import MASQ
+from support.drivers.controller import Controller
 from support.fakes.programs import kube_proxy
 from support.fakes.shims import Shims
-from support.harness.ansible_cli import run_ansible
 from support.harness.node import Node, Result, node
 from support.harness.playbooks import PlaybookRun
 from support.samples.builders import endpoint_slice, kubernetes_node, service
@@ -140,7 +141,6 @@ COMPLETE = "*{}\n:KUBE-SERVICES - [0:0]\nCOMMIT\n"
 TABLES = "".join(map(COMPLETE.format, ("mangle", "filter", "nat")))
 
 
-@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("text", "message"), [
     (None, "node-1.iptables-save does not exist. Save the output of iptables-save there, as root on the node"),
     ("", "node-1.iptables-save is empty. Save the output of iptables-save there"),
@@ -207,15 +207,15 @@ def test_addresses_of_the_machine_are_not_those_of_the_node(machine: Node, bundl
 
 
 def verify(folder: Path, **variables: Any) -> PlaybookRun:
-    """Run the playbook for the files and the nodes in a directory."""
-    (folder / "test.nodenet.yml").write_text("plugin: metal.nodenet.cluster\ncluster: cluster.json\n")
-    done = run_ansible("ansible-playbook", "-i", "test.nodenet.yml", "metal.nodenet.verify",
-                       "-e", json.dumps({"nodenet_saves": ".", **variables}), folder=folder)
-    return PlaybookRun(done.returncode, done.stdout, done.stderr)
+    """Audit the files in a directory, with the hosts and the source that the inventory plugin finds."""
+    source = {"file": [str(folder / "cluster.json")]}
+    controller = Controller(folder, {node["name"]: None for node in _read_nodes(source)},
+                            nodenet_inventory_cluster=source)
+    return controller.run("verify", nodenet_saves=".", **variables)
 
 
 @pytest.mark.slow
-def test_the_playbook_audits_nodes_of_several_versions_without_options(tmp_path: Path) -> None:
+def test_verify_audits_nodes_of_several_versions_without_options(tmp_path: Path) -> None:
     case = next(one for one in all_cases() if one.name == "s11-dual-stack")
     versions = {"node1": "1.28", "node2": "1.30", "node3": "1.37"}
     nodes = [{**one, "status": {**one["status"], "nodeInfo": {"kubeProxyVersion": f"v{versions[name]}.1"}}}
@@ -234,7 +234,7 @@ def test_the_playbook_audits_nodes_of_several_versions_without_options(tmp_path:
 
 
 @pytest.mark.slow
-def test_the_playbook_audits_calico(nft_node: Node, bundle: Bundle) -> None:
+def test_verify_audits_calico(nft_node: Node, bundle: Bundle) -> None:
     pool = {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": "pods"},
             "spec": {"cidr": "10.244.0.0/16", "natOutgoing": True}}
     (bundle.folder / "cluster.json").write_text(json.dumps({"kind": "List", "items": [*ITEMS, pool]}))

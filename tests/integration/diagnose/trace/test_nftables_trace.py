@@ -17,24 +17,23 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.l
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from conformance.cases import all_cases, cluster_for, nft_options_for
 from support.generators.random_rules import POD_NETWORK, traffic_for
+from support.generators.some_cases import some_cases
 from support.packets.kernel_trace import Tracer
 from support.packets.predicted import FAMILY_NAMES, differences, rule_set
 
-#: Clusters with most kinds of services, and random ones.
-_FAST = ("r011", "s07-load-balancer", "s08-load-balancer-ranges", "s09-affinity")
+#: A cluster with most kinds of services.
+_RICHEST = "s08-load-balancer-ranges"
 
 
 def _cases() -> Iterator[Any]:
-    for case in all_cases():
+    for case in sorted(all_cases(), key=lambda case: case.name != _RICHEST):
         for proxy_version in ("1.33", "1.37"):
             for version in FAMILY_NAMES:
-                slow = () if case.name in _FAST and version == 4 else pytest.mark.slow
-                yield pytest.param(case, proxy_version, version, marks=slow,
-                                   id=f"{case.name}-{proxy_version}-ipv{version}")
+                yield pytest.param(case, proxy_version, version, id=f"{case.name}-{proxy_version}-ipv{version}")
 
 
+@some_cases(6)
 @pytest.mark.parametrize(("case", "proxy_version", "version"), list(_cases()))
-@pytest.mark.sampled(every=9)
 def test_rules_that_packets_match(tracer: Tracer, case: Any, proxy_version: str, version: int) -> None:
     one, family = tracer.node, FAMILY_NAMES[version]
     table, _warnings = desired_table(cluster_for(case, proxy_version), nft_options_for(case, proxy_version), family)

@@ -17,7 +17,7 @@ from support.samples.builders import endpoint, endpoint_slice, service
 
 PAGE = (Path(__file__).parents[2] / "data/trace_examples.md").read_text(encoding="utf-8")
 EXAMPLES = [example.splitlines() for example in re.findall(r"```\n\$ nodenet\.pyz (trace .*?)\n```", PAGE, re.DOTALL)]
-pytestmark = [pytest.mark.usefixtures("routing"), pytest.mark.sampled(every=4)]
+pytestmark = pytest.mark.usefixtures("routing")
 
 
 def apply(one: Node, item: dict[str, Any], *pods: Any, cidr: str = "10.244.0.0/16", **options: Any) -> None:

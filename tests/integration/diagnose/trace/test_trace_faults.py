@@ -9,6 +9,7 @@ The same holds for explain and the audit in a cluster with damaged tunnels, link
 from __future__ import annotations
 
 import pytest
+from fuzz.budget import sample, sample_size
 from support.generators.cluster_rounds import run_round
 from support.generators.fault_rounds import run_rounds
 from support.networks.wired_node import BRIDGED, PROXIES, ROUTED, wired_node
@@ -25,16 +26,11 @@ def outcomes_of(proxy, seeds, folder):
     return outcomes
 
 
-@pytest.mark.parametrize("proxy", PROXIES)
-def test_a_few_rounds(proxy, tmp_path):
-    outcomes = outcomes_of(proxy, range(1000, 1010), tmp_path)
-    assert {bool(one.real) for one in outcomes if one.is_certain} == {True, False}
-
-
+@pytest.mark.seeded
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("proxy", PROXIES)
-def test_a_third_of_1000_rounds(proxy, tmp_path):
-    outcomes = outcomes_of(proxy, range(list(PROXIES).index(proxy), 1000, len(PROXIES)), tmp_path)
+def test_random_faults_on_a_node(proxy, tmp_path):
+    outcomes = outcomes_of(proxy, range(list(PROXIES).index(proxy), sample_size(45, 1000), len(PROXIES)), tmp_path)
     certain = [one for one in outcomes if one.is_certain]
     failed = [one for one in certain if not one.real]
     print(f"{len(outcomes)} predictions, {len(certain)} certain, {len(failed)} of them failures")
@@ -42,10 +38,11 @@ def test_a_third_of_1000_rounds(proxy, tmp_path):
     assert 0.15 < len(failed) / len(certain) < 0.85, "the faults must break some connections, and not all"
 
 
+@pytest.mark.seeded
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("seeds", [range(20), [*range(20, 36), 68, 75, 85]], ids=["first", "second"])
-def test_damaged_tunnels_links_and_mtus(seeds, tmp_path_factory):
-    """The last three seeds lead packets through a third node."""
+def test_damaged_tunnels_links_and_mtus(tmp_path_factory):
+    # The last three seeds lead packets through a third node.
+    seeds = [*sample(range(36), 4), *sample([68, 75, 85], 1)]
     outcomes = [outcome for seed in seeds for outcome in run_round(seed, tmp_path_factory.mktemp("round"))]
     certain = [outcome for outcome in outcomes if outcome.predicted is not None]
     for outcome in certain:

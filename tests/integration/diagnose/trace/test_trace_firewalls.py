@@ -33,7 +33,6 @@ def not_understood(family):
                     yield text
 
 
-@pytest.mark.sampled(every=8)
 @pytest.mark.parametrize("name", sorted({path.name.partition(".")[0] for path in FIREWALLS.iterdir()
                                          if path.suffix in (".nft", ".rules")}))
 def test_all_rules_are_understood(nft_node, name):

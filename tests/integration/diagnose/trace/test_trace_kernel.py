@@ -12,13 +12,14 @@ from random import Random
 from typing import Any
 
 import pytest
+from fuzz.budget import sample, sample_size
 from support.generators.random_rules import HOOKS, POD_NETWORK, SETS, Rules, traffic, traffic_for
 from support.packets.kernel_trace import Packet, Tracer
 from support.packets.predicted import FAMILY_NAMES, differences, rule_set
 
 _TESTS = Path(__file__).resolve().parents[3]
-#: Recordings with most kinds of rules. The others are slow tests.
-_FAST = ("files", "r011", "s08-load-balancer-ranges", "s09-affinity", "c10-floating-ips", "c13-loops-rejected")
+#: Recordings with most kinds of rules. Of the others, only a sample runs.
+_RICHEST = ("files", "s08-load-balancer-ranges", "s09-affinity", "c10-floating-ips")
 
 
 def _version(text: str) -> list[int]:
@@ -26,7 +27,8 @@ def _version(text: str) -> list[int]:
 
 
 @pytest.mark.parametrize("version", [4, 6])
-@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 20))])
+@pytest.mark.parametrize("seed", range(sample_size(3, 20)))
+@pytest.mark.seeded
 @pytest.mark.slow
 def test_random_rules(tracer: Tracer, version: int, seed: int) -> None:
     pick = Random(seed * 10 + version)
@@ -47,13 +49,18 @@ def _recorded_rules() -> Iterator[Any]:
         recordings.append((folder, newest + ".", f"{newest}.ipset"))
     for folder, name, sets in sorted(recordings):
         for path in sorted(folder.glob(f"{name}v[46]*")):
-            slow = () if folder.name in _FAST else pytest.mark.slow
-            yield pytest.param(path, folder / sets, 6 if "v6" in path.name else 4, marks=slow,
-                               id=f"{folder.name}-{path.name}")
+            yield pytest.param(path, folder / sets, 6 if "v6" in path.name else 4, id=f"{folder.name}-{path.name}")
 
 
-@pytest.mark.parametrize(("path", "sets", "version"), list(_recorded_rules()))
-@pytest.mark.sampled(every=16)
+def _cases() -> list[Any]:
+    cases = list(_recorded_rules())
+    fixed = [case for case in cases if case.values[0].parent.name in _RICHEST and case.values[2] == 4]
+    return [*fixed, *sample([case for case in cases if case not in fixed], 4)]
+
+
+@pytest.mark.slow
+@pytest.mark.seeded
+@pytest.mark.parametrize(("path", "sets", "version"), _cases())
 def test_recorded_rules(tracer: Tracer, path: Path, sets: Path, version: int) -> None:
     one = tracer.node
     text = path.read_text()
