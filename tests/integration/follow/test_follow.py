@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import lo
 from ansible_collections.metal.nodenet.plugins.modules import service_loop_block
 from support.fakes.cluster_api import ClusterApi
 from support.fakes.foreign import foreign_part, load_foreign
+from support.generators.some_cases import some_cases
 from support.harness.agent import Agent
 from support.harness.follower import apply_cluster, followed_cluster, follower, write_options
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
@@ -50,7 +51,7 @@ def api(agent: Agent) -> Iterator[ClusterApi]:
     load_foreign(agent.node)
     # The foreign rules drop everything else.
     agent.node.iptables("-I", "INPUT", "-i", "lo", "-j", "ACCEPT")
-    with followed_cluster(agent, CLUSTER, sync_period=2) as one:
+    with followed_cluster(agent, CLUSTER, sync_period=1) as one:
         yield one
 
 
@@ -89,6 +90,7 @@ def test_rules_follow_each_change(agent: Agent, api: ClusterApi) -> None:
 
 
 @pytest.mark.slow
+@some_cases(5)
 @pytest.mark.parametrize("streams_lists", [True, False])
 @pytest.mark.parametrize("fault", ["disconnect", "expire", "cut", "garbage", "error"])
 def test_the_program_recovers_from_faults_of_the_api(agent: Agent, api: ClusterApi, fault: str,
@@ -111,7 +113,7 @@ def test_the_program_recovers_from_faults_of_the_api(agent: Agent, api: ClusterA
             for path in (SLICES, SERVICES):
                 program.wait_for_log(f"https://127.0.0.1:6443{path}: ")
             # The next check writes the status.
-            program.wait(lambda: {"EndpointSlice", "Service"} <= set(agent.status()["follow"]["outdated"]))
+            program.wait(lambda: {"EndpointSlice", "Service"} <= set(program.status["outdated"]))
             assert rules(agent) == before
             api.errors = {}
         api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
@@ -139,7 +141,7 @@ def test_an_incomplete_list_is_not_applied(agent: Agent, api: ClusterApi, tmp_pa
             api.replace([CLUSTER[0]])
             api.expire()
         program.wait_for_log("Service: the list lacks 2 of 2 known objects")
-        program.wait(lambda: {"EndpointSlice", "Service"} <= set(agent.status()["follow"]["outdated"]))
+        program.wait(lambda: {"EndpointSlice", "Service"} <= set(program.status["outdated"]))
         program.wait_for_update(after=time.time())
         assert rules(agent) == after
     write_options(agent, tmp_path / "pki", max_service_loss_percent=100)
@@ -150,7 +152,6 @@ def test_an_incomplete_list_is_not_applied(agent: Agent, api: ClusterApi, tmp_pa
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_without_the_api_the_rules_stay(agent: Agent, api: ClusterApi, tmp_path: Path) -> None:
     before = rules(agent)
     write_options(agent, tmp_path / "pki", port=6444, sync_period=1)
@@ -193,7 +194,6 @@ def test_flushed_rules_are_restored_with_live_objects(agent: Agent, api: Cluster
         program.wait(lambda: rules(agent) == state)
 
 
-@pytest.mark.both_backends
 @pytest.mark.slow
 def test_rules_that_were_flushed_just_before_an_update_are_restored(agent: Agent, api: ClusterApi) -> None:
     with follower(agent) as program:
@@ -221,8 +221,8 @@ def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
         program.wait_until_current(api)
 
 
-@pytest.mark.both_backends
 @pytest.mark.slow
+@some_cases(2)
 @pytest.mark.parametrize("part", range(4))
 def test_a_killed_program_leaves_old_or_new_rules(agent: Agent, api: ClusterApi, part: int) -> None:
     foreign, old = foreign_rules(agent), rules(agent)
@@ -242,7 +242,6 @@ def test_a_killed_program_leaves_old_or_new_rules(agent: Agent, api: ClusterApi,
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_load_balancer_sees_whether_the_node_has_endpoints(nft_agent: Agent, tmp_path: Path) -> None:
     agent = nft_agent
     balancer = service(name="lb", clusterIP="10.96.0.40", lb=["203.0.113.1"], externalTrafficPolicy="Local",
@@ -318,7 +317,7 @@ def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) ->
                 api.put(CLUSTER[-1])
                 del api.errors[path]
                 program.wait_for_log("BGPConfiguration: up to date again")
-            program.wait(lambda: (nft_agent.status()["follow"] or {}).get("waiting_for") == [])
+            program.wait(lambda: program.status.get("waiting_for") == [])
             assert "service_loop_block" not in program.log
     assert rules(nft_agent) == before
 
@@ -326,7 +325,8 @@ def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) ->
 @pytest.mark.slow
 def test_the_program_ends_when_another_version_is_installed(agent: Agent, api: ClusterApi, tmp_path: Path) -> None:
     with follower(agent) as program:
-        program.wait(lambda: agent.status()["follow"])
+        program.wait_for_update()
+        assert agent.status()["follow"]["updated"]
         (tmp_path / "new.pyz").write_bytes(agent.sent.read_bytes())
         (tmp_path / "link").symlink_to("new.pyz")
         (tmp_path / "link").replace(agent.sent)

@@ -32,7 +32,7 @@ def health(host, program):
     return [ask(host, port, "/healthz")[0] for port in (32100, 10256)]
 
 
-@pytest.mark.parametrize(("mode", "is_killed"), [pytest.param("iptables", False, marks=pytest.mark.ci),
+@pytest.mark.parametrize(("mode", "is_killed"), [("iptables", False),
                                                  ("nftables", True)])
 def test_the_follower_goes_on_after_the_rollback_of_its_handover(make_site, tmp_path, mode, is_killed):
     site = make_site(is_handover=True, mode=mode)
@@ -62,7 +62,6 @@ def test_it_goes_on_with_the_old_options(make_site):
     assert (site.pods_after_reboot(), site.mark()) == ([12], [14])
 
 
-@pytest.mark.ci
 def test_a_rollback_to_a_node_without_rules_says_that_nothing_follows(make_site):
     site = make_site(is_handover=True)
     site.node.exec("nft", "flush", "ruleset")
@@ -71,7 +70,6 @@ def test_a_rollback_to_a_node_without_rules_says_that_nothing_follows(make_site)
     assert site.pods() == []
 
 
-@pytest.mark.ci
 def test_restarts_during_an_outage_keep_the_health_but_a_reboot_does_not(make_site, tmp_path):
     site = make_site(sync_period=0.5)
     site.api.errors = dict.fromkeys(PATHS, 503)

@@ -10,8 +10,9 @@ import time
 from contextlib import ExitStack
 
 import pytest
+from support.drivers.role import DrivenFleet
 from support.fakes.programs import running
-from support.harness.fleet import Fleet
+from support.generators.some_cases import some_cases
 from support.harness.follower import ask, follower
 from support.networks.followed_site import BALANCER, EXPORT, NODE, OWN, SECOND, SLICES, Site, pod
 from support.samples.builders import endpoint_slice, service
@@ -42,6 +43,7 @@ def test_a_guarded_run_and_its_rollback_keep_the_present_endpoints(make_site):
 
 
 @pytest.mark.slow
+@some_cases(1)
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 def test_the_rollback_of_a_confirmed_change_of_the_mode_keeps_them(make_site, old, new):
     site = make_site(mode=old)
@@ -56,7 +58,6 @@ def test_the_rollback_of_a_confirmed_change_of_the_mode_keeps_them(make_site, ol
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_handover_follows_from_its_first_write_and_rolls_back_only_options(make_site):
     site = make_site(is_handover=True)
     site.agent.armed()
@@ -100,7 +101,8 @@ def hand_over_late(site, after, **options):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("old", "new"), [pytest.param("iptables", "nftables", marks=pytest.mark.ci),
+@some_cases(2)
+@pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"),
                                           ("nftables", "iptables"), ("nftables", "nftables")])
 def test_the_rollback_of_a_handover_keeps_the_endpoints_if_services_have_changed_since_kube_proxy(make_site, old, new):
     site = make_site(is_handover=True, mode=old, exported=[*other_service("deleted", 21), *other_service("edited", 22)])
@@ -196,7 +198,6 @@ def test_an_outdated_follower_leaves_the_newer_rules_of_kube_proxy(make_site, tm
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_a_restarted_follower_answers_health_checks_without_the_api_and_under_a_guard(make_site):
     site = make_site()
     site.program.wait(lambda: ask(site.node, 32100, "/", host=OWN)[0] == 200)
@@ -240,14 +241,15 @@ def test_saved_objects_count_although_they_lack_an_optional_kind(make_site):
 
 
 @pytest.mark.slow
+@some_cases(1)
 @pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_plan_shows_only_options_and_outlasts_moving_pods(nft_agent, make_site, tmp_path, way):
     # As on each followed node. Otherwise the plan would show its installation.
     assert nft_agent.install()["changed"]
     site = make_site()
-    fleet = Fleet(tmp_path, {"node-1": site.node}, node_cluster="export.json", node_name="node-1", nodenet_dir="out",
-                  node_prerequisites=False, persistence_units="never", kube_nat_layout="1.36", node_refuse=["losses"],
-                  kube_nat_masquerade_all=True)
+    fleet = DrivenFleet(tmp_path, {"node-1": site.node}, node_cluster="export.json", node_name="node-1",
+                        nodenet_dir="out", node_prerequisites=False, persistence_units="never", kube_nat_layout="1.36",
+                        node_refuse=["losses"], kube_nat_masquerade_all=True)
     fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
     state = {"node_state_dir": str(site.agent.folder)}
     review, plan, write = (["metal.nodenet.plan"], "out/plan.json", "metal.nodenet.apply")

@@ -12,12 +12,13 @@ from contextlib import ExitStack
 
 import pytest
 import yaml
+from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, cluster_api
 from support.harness.ansible_cli import run_ansible
 from support.harness.first_steps import CALICO, PLAIN_FILES
 from support.harness.fleet import TOP
 from support.harness.node import node
-from support.harness.playbooks import PlaybookRun, changed, run_playbook
+from support.harness.playbooks import PlaybookRun, changed
 from support.harness.systemd_machine import SITE, systemd_machine
 from support.harness.waiting import wait_until
 from support.samples.builders import endpoint_slice, kubernetes_node, running_pod, service
@@ -103,7 +104,7 @@ class BootedSite:
         (self.folder / "site.yml").write_text(json.dumps([{
             "hosts": "nodes", "gather_facts": False, "roles": [f"metal.nodenet.{role}" for role in roles],
             "tasks": tasks}]))
-        return run_playbook(self.folder, "site.yml", **variables).ok()
+        return drive(self.folder, "site.yml", **variables).ok()
 
     def check_packets(self):
         with self.outside.listen(OUTSIDE, 80) as server, self.pods.connect(OUTSIDE, 80), server.accept()[0] as peer:
@@ -118,7 +119,6 @@ def site(tmp_path):
         yield BootedSite(stack, tmp_path)
 
 
-@pytest.mark.ci
 def test_all_units_work_after_their_python_is_gone(site):
     site.play("node", "follow", tasks=[{"metal.nodenet.commit_guard": {"state": "armed", "run_id": "run-1"}}])
     site.python.unlink()
@@ -133,7 +133,6 @@ def test_all_units_work_after_their_python_is_gone(site):
     site.check_packets()
 
 
-@pytest.mark.ci
 def test_a_guard_rolls_back_after_its_python_is_gone(site):
     site.play(tasks=[{"metal.nodenet.commit_guard": {"state": "armed", "run_id": "run-1", "timeout": 10}}])
     site.python.unlink()
@@ -141,7 +140,6 @@ def test_a_guard_rolls_back_after_its_python_is_gone(site):
     wait_until(lambda: not (site.machine.root / "var/lib/nodenet/guard/armed.json").exists(), "the rollback", 60)
 
 
-@pytest.mark.play
 def test_the_unit_lets_the_follower_find_a_pod_and_announce_it_and_remove_leaves_nothing(site):
     announced, address = "192.0.2.25", "10.244.1.25"
     variables = {"node_egress": [{"from": "mail/*", "to": ["203.0.113.0/24"], "address": "keep"}],
@@ -164,12 +162,13 @@ def test_the_unit_lets_the_follower_find_a_pod_and_announce_it_and_remove_leaves
     wait_until(lambda: "00:99" not in site.outside.ip("neigh", "show", announced), "the router is told")
     site.machine.exec("cp", "/bin/sleep", "/var/lib/calico-node")
     site.machine.exec("systemd-run", "/var/lib/calico-node", "600")
-    run_playbook(site.folder, "metal.nodenet.remove", **variables).ok()
+    drive(site.folder, "metal.nodenet.remove", **variables).ok()
     assert "nodenet" not in site.node.exec("nft", "list", "tables")
     assert site.node.ip("neigh", "show", "proxy") == site.node.ip("route", "show", "table", "all", announced) == ""
     assert not re.search("egress|announce", site.machine.exec("ls", "/run/nodenet"))
 
 
+@pytest.mark.play
 def test_a_node_that_returns_to_kube_proxy_restores_all_but_the_services(site):
     site.play("node", "follow")
     site.node.add_interface("veth1", ["fe80::11/64"])
@@ -194,7 +193,6 @@ def test_a_node_that_returns_to_kube_proxy_restores_all_but_the_services(site):
     assert "KUBE-SERVICES" not in site.node.save("ipv4")
 
 
-@pytest.mark.play
 def test_a_follower_without_persistence_has_the_unit_of_the_filter(site):
     variables = {"node_persistence": False, "node_remember": True, "node_ingress": [{"ports": [9100], "allow": []}]}
     site.play("node", "follow", **variables)

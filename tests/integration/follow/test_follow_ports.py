@@ -79,7 +79,6 @@ def test_kube_proxy_gets_its_ports_while_it_runs(nft_agent: Agent, tmp_path: Pat
                 assert open_ports() == [19249]
 
 
-@pytest.mark.ci
 def test_the_ports_of_kube_proxy_are_open_only_while_the_follower_has_the_services(nft_agent: Agent) -> None:
     def open_ports() -> list[int]:
         return [port for port in (10256, 19249) if ask(nft_agent.node, port, "/healthz")[0]]

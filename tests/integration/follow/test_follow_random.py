@@ -12,6 +12,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import pytest
+from fuzz.budget import sample_size
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, rule, run_state_machine_as_test
@@ -117,4 +118,5 @@ def test_any_events_end_in_the_rules_of_a_new_run(backend: str) -> None:
     machine = type("Events", (Events,), {"backend": backend})
     # Reducing an example would take hours, because a wrong state is only certain after a while.
     run_state_machine_as_test(machine, settings=settings(
-        max_examples=8, stateful_step_count=40, phases=[Phase.generate], suppress_health_check=list(HealthCheck)))
+        max_examples=sample_size(2, 8), stateful_step_count=sample_size(25, 40),
+        phases=[Phase.generate], suppress_health_check=list(HealthCheck)))

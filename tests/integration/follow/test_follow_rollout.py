@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from live.binaries import binary
+from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, cluster_api
 from support.harness.ansible_cli import run_ansible
 from support.harness.commits import PREVIOUS_RELEASE, cached_collections
@@ -227,6 +228,7 @@ def change_and_roll_back(site: Site) -> None:
         expect("iptables", True)
 
 
+@pytest.mark.play
 def test_no_run_sends_a_connection_to_an_endpoint_that_the_node_has_left(site: Site) -> None:
     try:
         hand_over(site)
@@ -249,21 +251,12 @@ def test_no_run_sends_a_connection_to_an_endpoint_that_the_node_has_left(site: S
         assert step.statuses - {0} == {200}, step.name
 
 
-def test_another_state_directory_restarts_the_follower(tmp_path: Path) -> None:
-    with ExitStack() as cleanup:
-        site = Site(cleanup, tmp_path)
-        machine = site.machines["node1"]
-        for folder in ("/var/lib/nodenet", "/var/lib/other"):
-            site.playbook("follow", "node1", follow_state_dir=folder).ok()
-            pid = machine.exec("systemctl", "show", "--value", "--property=MainPID", UNIT).strip()
-            assert folder in machine.exec("cat", f"/proc/{pid}/cmdline")
-
-
-def test_followers_restart_one_after_the_other(tmp_path: Path) -> None:
+@pytest.mark.play
+def test_followers_restart_one_after_the_other_for_a_version_an_option_and_a_state_directory(tmp_path: Path) -> None:
     with ExitStack() as cleanup:
         site = Site(cleanup, tmp_path)
         for name in ("apply", "follow"):
-            site.playbook(name, "nodes", nodenet_commit_confirm=False).ok()
+            drive(tmp_path, f"metal.nodenet.{name}", nodenet_commit_confirm=False).ok()
         for machine in site.machines.values():
             # With another checksum, it counts as another version.
             machine.exec("sh", "-ec", "cd /var/lib/nodenet/agent; old=$(readlink nodenet.pyz); "
@@ -274,3 +267,6 @@ def test_followers_restart_one_after_the_other(tmp_path: Path) -> None:
             site.playbook("follow", "nodes", **variables).ok()
             first, second = sorted(machine.last_restart(UNIT) for machine in site.machines.values())
             assert start < first[0] < first[1] < second[0] < second[1]
+        drive(tmp_path, "metal.nodenet.follow", "--limit=node1", follow_state_dir="/var/lib/other").ok()
+        pid = site.machines["node1"].exec("systemctl", "show", "--value", "--property=MainPID", UNIT).strip()
+        assert "/var/lib/other" in site.machines["node1"].exec("cat", f"/proc/{pid}/cmdline")

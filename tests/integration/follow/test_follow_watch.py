@@ -23,8 +23,6 @@ from support.harness.node import Node, enter_namespace
 from support.harness.waiting import wait_until
 from support.samples.builders import service
 
-pytestmark = pytest.mark.sampled(every=4)
-
 SERVICES = "/api/v1/services"
 
 
@@ -106,7 +104,6 @@ def test_the_next_server_replaces_an_overloaded_one(nft_node: Node, api: Cluster
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 @pytest.mark.parametrize("way", ["next server", "balancer", "closed after each response"])
 def test_a_restore_is_noticed_on_a_new_connection_without_a_failure(nft_node, api, tmp_path, monkeypatch, way):
     monkeypatch.setattr(watch, "_WATCH_SECONDS", (1, 1))

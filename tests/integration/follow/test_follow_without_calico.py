@@ -30,7 +30,7 @@ def run(agent, module, objects=tuple(EXPORT), **options):
 
 def wait_for_status(program, outdated, waiting_for):
     def has_status():
-        status = program.agent.status()["follow"] or {}
+        status = program.status
         return status and [sorted(status[key]) for key in ("outdated", "waiting_for", "errors")] == [
             outdated, waiting_for, []]
 
@@ -43,7 +43,6 @@ def stop(program):
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 def test_only_a_kind_that_the_cluster_has_had_is_outdated(nft_agent):
     kinds = ["BGPConfiguration", "IPPool"]
     run(nft_agent, service_loop_block)
@@ -94,7 +93,6 @@ def test_the_removal_of_the_agent_names_the_rules_that_nothing_restores(nft_agen
         assert "calico_masq are lost at the next reboot" in str(nft_agent.install(check, state="absent")["warnings"])
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_pods_on_a_bridge_do_not_change_the_addresses_of_the_host(nft_agent, dataplane):
     host = nft_agent.node

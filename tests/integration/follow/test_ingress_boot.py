@@ -10,12 +10,12 @@ import socket
 from contextlib import ExitStack, contextmanager, suppress
 
 import pytest
+from support.drivers.role import drive
 from support.harness.node import node
-from support.harness.playbooks import run_playbook
 from support.harness.systemd_machine import SITE, systemd_machine
 from support.harness.waiting import wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 
 #: Each has an IPv4 and an IPv6 address.
 OWN, OFFICE, STRANGER = ((f"192.0.2.{number}", f"2001:db8::{number}") for number in (11, 20, 30))
@@ -74,7 +74,7 @@ def test_the_table_is_there_before_the_kubelet_and_is_watched_again(tmp_path):
             **machine.host_variables(), "ansible_pipelining": True, "ansible_become": False,
             "node_prerequisites": False, "persistence_heal_interval": 3600,
             "node_ingress": [{"ports": [PORT], "allow": OFFICE}]}}}}))
-        run_playbook(tmp_path, "site.yml").ok()
+        drive(tmp_path, "site.yml").ok()
         tables = [machine.exec("nft", "list", "table", family, "nodenet") for family in ("ip", "ip6")]
 
     with booted(tmp_path) as (machine, outside):

@@ -12,14 +12,15 @@ from contextlib import ExitStack, suppress
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in
+from support.drivers.role import drive
 from support.fakes.cluster_api import HOST, PORT, TOKEN, cluster_api
 from support.harness.fleet import TOP
 from support.harness.node import node
-from support.harness.playbooks import changed, run_playbook
+from support.harness.playbooks import changed
 from support.harness.systemd_machine import SITE, systemd_machine
 from support.harness.waiting import wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 
 OWN, FLOATING_IP, BILLING, ROUTER = "192.0.2.11", "192.0.2.25", "192.0.2.31", "192.0.2.254"
 PODS, FOLLOW = "nodenet-pods.service", "nodenet-follow.service"
@@ -73,7 +74,7 @@ class PodSite:
             "follow_token": TOKEN, "follow_check_credentials": False}}}}))
 
     def play(self, playbook="site.yml", *options, **variables):
-        return run_playbook(self.folder, playbook, *options, **variables).ok()
+        return drive(self.folder, playbook, *options, **variables).ok()
 
     def start_pod(self, name, address, source="cache"):
         self._sandboxes[name] = self._script(source, *name.split("/"), address).strip()
@@ -140,7 +141,6 @@ def site(tmp_path):
         yield PodSite(stack, tmp_path)
 
 
-@pytest.mark.ci
 def test_the_service_survives_a_kill_and_a_reboot_and_remove_leaves_nothing(site):
     site.play()
     site.check_new_pods()

@@ -17,10 +17,12 @@ from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import FOLLOW_STATUS, read_runtime_file
 
 from support.fakes.cluster_api import HOST, Cluster, ClusterApi, cluster_api
 from support.harness.agent import Agent
 from support.harness.node import Node
+from support.packets.kernel_trace import inside
 
 _SECONDS = 60
 
@@ -38,13 +40,27 @@ class Follower:
         """Everything that the program has logged."""
         return self._log.read_text()
 
-    def wait(self, condition: Callable[[], object], seconds: float = _SECONDS) -> None:
-        """Wait until a condition is true."""
-        end = time.monotonic() + seconds
-        while not condition():
+    @property
+    def status(self) -> Mapping[str, Any]:
+        """The part ``follow`` of the agent's command ``status``, without the cost of that command."""
+        return inside(self.agent.node, lambda: read_runtime_file(FOLLOW_STATUS))
+
+    def wait(self, condition: Callable[[], object], seconds: float = _SECONDS, pause: float = 0.05) -> None:
+        """Wait until a condition is true. Many start programs, so a long wait asks less often until the log grows."""
+        start = time.monotonic()
+        while True:
+            log = self.log
+            if condition():
+                return
+            waited = time.monotonic() - start
             assert self.process.poll() is None, self.log
-            assert time.monotonic() < end, self.log
-            time.sleep(0.05)
+            assert waited < seconds, self.log
+            self._wait_for_news(log, min(pause + waited / 4, 1))
+
+    def _wait_for_news(self, log: str, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        while time.monotonic() < end and self._log.stat().st_size <= len(log.encode()):
+            time.sleep(0.02)
 
     def wait_for_log(self, text: str, count: int = 1) -> None:
         """Wait until a text appears so many times in the log."""
@@ -52,7 +68,7 @@ class Follower:
 
     def wait_for_update(self, after: float = 0) -> None:
         """Wait until the program has ended an update or a check after a time, in seconds since 1970."""
-        self.wait(lambda: (self.agent.status()["follow"] or {}).get("updated", 0) > after)
+        self.wait(lambda: self.status.get("updated", 0) > after)
 
     @contextmanager
     def paused(self) -> Iterator[None]:
@@ -82,7 +98,8 @@ class Follower:
                 return False
             return not result["changed"]
 
-        self.wait(is_current)
+        self._wait_for_news(self.log, 0.5)
+        self.wait(is_current, pause=1)
 
 
 def ask(one: Node, port: int, path: str, method: str = "GET", host: str = HOST) -> tuple[int, str]:

@@ -61,7 +61,8 @@ class Site:
         return self.node.save("ipv4") + self.node.exec("nft", "--stateless", "list", "ruleset")
 
     def pods(self):
-        return [number for number in range(10, 20) if f"10.244.1.{number}" in self.rules()]
+        rules = self.rules()
+        return [number for number in range(10, 20) if f"10.244.1.{number}" in rules]
 
     def move(self, number):
         self.api.put(pod(number))
@@ -92,4 +93,5 @@ class Site:
         return self.pods()
 
     def mark(self):
-        return [bit for bit in (12, 14) if f"{1 << bit:x}" in self.rules()]
+        rules = self.rules()
+        return [bit for bit in (12, 14) if f"{1 << bit:x}" in rules]
