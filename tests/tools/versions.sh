@@ -80,8 +80,7 @@ test_oldest_ansible() (
         change/window/test_fleet_apply.py::test_plan_apply_roll_back_and_remove \
         change/window/test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
         diagnose/explain/test_explain.py::test_the_playbook_reads_each_node_on_its_own_host_and_evaluates_no_comment \
-        diagnose/explain/test_explain.py::test_the_playbook_with_unreachable_and_saved_nodes \
-        diagnose/audit/test_fleet_workloads.py::test_the_archive_of_a_cluster_has_its_faults_but_no_secrets \
+        diagnose/audit/test_fleet_readiness.py \
         write/roles/test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
         follow/test_follow_role.py::test_without_systemd_the_suggested_command_works \
         change/ci/test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
