@@ -19,7 +19,7 @@
             arguments: {title: "{{ fleet_batch['title'] }}"}
           register: fleet_turn
 
-        - name: Try the expected connections before the write
+        - name: Try the expected connections before the write  # noqa: ignore-errors key-order[task]
           vars:
             fleet_step: try_before
           <<: &trials
@@ -46,7 +46,7 @@
           ansible.builtin.import_tasks: "{{ 'probes.yml' if fleet_batch.has_probes else fleet_no_tasks }}"
           when: inventory_hostname in lookup('metal.nodenet._conductor', 'probing')
 
-        - name: Try the expected connections after the write
+        - name: Try the expected connections after the write  # noqa: ignore-errors key-order[task]
           vars:
             fleet_step: try_after
           <<: *trials
