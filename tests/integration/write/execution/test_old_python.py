@@ -78,7 +78,7 @@ def test_verify_uses_a_newer_python_or_names_what_to_install(fleet: DrivenFleet)
     install(fleet, "node3", UBUNTU_20, interpreter="auto_silent")
     install(fleet, "node4", RHEL_8)
     install(fleet, "node5", None, interpreter="auto_silent")
-    healthy = install(fleet, "node6", None, has_newer=True, interpreter=sys.executable)
+    healthy = install(fleet, "node6", None, has_newer=True, interpreter=str(fleet.folder / "node6" / NEWER))
     fleet.playbook("verify", ansible_become=False).failed(
         "Drift on: node[1,6]",
         "node[2-3] the node has Python 3.8, but 3.9 or newer is needed. Install the package python3.9 ",
