@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import yaml
 
+from support.drivers.role import driven_command
 from support.harness import preloading
 from support.samples.user_repository import write_files
 
@@ -56,14 +57,20 @@ class Job:
         self.runner = repository.parent / "runner"
         self.summary = self.runner / "summary.md"
 
-    def run(self, succeeds: bool = True, installs: bool = True, downloads: bool = False, **of_runner: str) -> str:
+    def run(self, succeeds: bool = True, installs: bool = True, downloads: bool = False, is_driven: bool = False,
+            **of_runner: str) -> str:
         """Run the steps, and return their output. ``of_runner``: the variables that the CI system defines.
 
         Without ``installs``, only the main step runs, with the collection of the tests. With ``downloads``, pip gets
-        its packages from the index, and the job uses nothing of the tests' installation.
+        its packages from the index, and the job uses nothing of the tests' installation. ``is_driven``: the driver of
+        ``role.py`` stands for ``ansible-playbook``.
         """
         environment = {**self._environment(), **({} if downloads else self._lend_packages()), **of_runner}
         output, failed = "", False
+        if is_driven:
+            (program := self.repository / ".nodenet-ci/bin/ansible-playbook").unlink()
+            program.write_text(driven_command())
+            program.chmod(0o755)
         if not installs:
             (self.repository / ".nodenet-ci/collections/ansible_collections/metal").symlink_to(
                 Path(os.environ["ANSIBLE_COLLECTIONS_PATH"], "ansible_collections/metal"))

@@ -11,13 +11,13 @@ import subprocess
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
+from support.drivers.role import DrivenFleet
 from support.harness.ci_jobs import Job, git
-from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, service
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 BEFORE = {"github": "NODENET_BEFORE_PUSH", "gitlab": "CI_COMMIT_BEFORE_SHA"}
 EXTERNAL = ["198.51.100.1", "198.51.100.2"]
 TRAILER = "Close an address\n\nAccept-Loss: default/web"
@@ -29,9 +29,10 @@ class Repository:
     def __init__(self, folder, ci, host):
         self.folder, self.ci = folder, ci
         folder.mkdir()
-        self.fleet = Fleet(folder, {"node1": host}, nodenet_cluster_file="cluster.json", nodenet_refuse=["losses"],
-                           node_prerequisites=False, node_persistence=False, node_families=["ipv4"],
-                           nodenet_commit_confirm=False, ansible_pipelining=True)
+        self.fleet = DrivenFleet(folder, {"node1": host}, nodenet_cluster_file="cluster.json",
+                                 nodenet_refuse=["losses"],
+                                 node_prerequisites=False, node_persistence=False, node_families=["ipv4"],
+                                 nodenet_commit_confirm=False, ansible_pipelining=True)
         find_additions(folder, ci).write()
         write_files(folder, {".gitignore": ".nodenet*\nnodenet-*\nstate\n"})
         git(folder, "init", "--quiet", "--initial-branch=main")
@@ -51,7 +52,7 @@ class Repository:
     def apply(self):
         self.fleet.playbook("apply", nodenet_accept=["*"]).ok()
 
-    def job(self, succeeds, commits=1):
+    def job(self, succeeds, commits=1, is_driven=True):
         """Run the job for a push of the last commits, and return its output."""
         before = subprocess.run(["git", "rev-parse", "--verify", "--quiet", f"HEAD~{commits}"], cwd=self.folder,
                                 text=True, capture_output=True, check=False).stdout.strip() or "0" * 40
@@ -60,7 +61,7 @@ class Repository:
         job = Job(self.folder, self.ci, "plan")
         # GitHub's expression stands in the variables of the step.
         job.steps[1].variables.pop(BEFORE["github"], None)
-        return job.run(succeeds, installs=False, **{BEFORE[self.ci]: before})
+        return job.run(succeeds, installs=False, is_driven=is_driven, **{BEFORE[self.ci]: before})
 
     def rulings(self):
         harms = json.loads((self.folder / "nodenet-reports/plan.json").read_text())["verdict"]["harms"]
@@ -92,6 +93,7 @@ def test_a_trailer_lasts_until_the_window_and_accepts_no_other_loss(repository):
     assert "has none of the refused losses" in repository.job(succeeds=False)
 
 
+@pytest.mark.play
 def test_a_squash_keeps_its_trailer(repository):
     git(repository.folder, "checkout", "--quiet", "-b", "topic")
     repository.commit(TRAILER, EXTERNAL[:1])
@@ -99,7 +101,7 @@ def test_a_squash_keeps_its_trailer(repository):
     git(repository.folder, "checkout", "--quiet", "main")
     git(repository.folder, "merge", "--quiet", "--squash", "topic")
     git(repository.folder, "commit", "--quiet", "--no-edit")
-    repository.job(succeeds=True)
+    repository.job(succeeds=True, is_driven=False)
 
 
 @pytest.mark.parametrize("repository", ["gitlab"], indirect=True)

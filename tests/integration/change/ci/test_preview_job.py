@@ -10,7 +10,7 @@ import shutil
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
-from support.harness.ansible_cli import run_ansible
+from support.drivers.role import drive
 from support.harness.ci_jobs import PREVIEW_FILES, Job, commit, git
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 from support.samples.user_repository import write_files
@@ -61,9 +61,7 @@ def test_the_job_renders_the_head_and_the_merge_base(repository):
     write_files(repository, {"new/cart.in": TEMPLATE})
     variables = {"nodenet_ci": "gitlab", "nodenet_proposed": [APPS, "new"], "nodenet_proposed_namespace": "store",
                  "nodenet_proposed_command": COMMAND}
-    done = run_ansible("ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init", "-e",
-                       json.dumps(variables), folder=repository)
-    assert done.returncode == 0, done.stdout
+    drive(repository, "metal.nodenet.molecule_init", inventory="localhost,", **variables).ok()
     commit(repository)
     output = Job(repository, "gitlab", "preview").run(succeeds=False, installs=False, CI_DEFAULT_BRANCH="other",
                                                       CI_MERGE_REQUEST_TARGET_BRANCH_NAME="main")
@@ -80,7 +78,7 @@ def test_the_job_sees_a_deleted_file(repository):
     commit(repository, MAIN)
     (repository / APPS / "db.yml").unlink()
     commit(repository)
-    assert "nodenet_access" not in job.run(succeeds=False, installs=False, GITHUB_BASE_REF="main")
+    assert "nodenet_access" not in job.run(succeeds=False, installs=False, is_driven=True, GITHUB_BASE_REF="main")
     [loss] = losses(repository)
     assert "store/db" in loss and "store/web" not in loss
 
@@ -93,7 +91,7 @@ def test_the_job_sees_a_deleted_directory(repository, ci, variables):
     commit(repository, MAIN)
     shutil.rmtree(repository / APPS)
     commit(repository)
-    job.run(succeeds=False, installs=False, CI_DEFAULT_BRANCH="main")
+    job.run(succeeds=False, installs=False, is_driven=True, CI_DEFAULT_BRANCH="main")
     [loss] = losses(repository)
     assert "store/db" in loss
 
@@ -101,10 +99,10 @@ def test_the_job_sees_a_deleted_directory(repository, ci, variables):
 @pytest.mark.slow
 def test_a_command_that_prints_nothing_fails_the_job(repository):
     job = job_of(repository, "github", nodenet_proposed_command="true")
-    assert "no manifest" in job.run(succeeds=False, installs=False, GITHUB_BASE_REF="main")
+    assert "no manifest" in job.run(succeeds=False, installs=False, is_driven=True, GITHUB_BASE_REF="main")
 
 
-@pytest.mark.slow
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("ci", PREVIEW_FILES)
 @pytest.mark.parametrize(("command", "side"), [("cat missing | cat", "head"), ("cat values.yml; cat web.in", "base")])
 def test_a_command_that_fails_on_one_side_fails_the_job(repository, ci, command, side):
@@ -128,14 +126,12 @@ def test_a_shallow_clone_fails_the_job(repository):
     assert "The base is unknown" in job.run(succeeds=False, installs=False, GITHUB_BASE_REF="target")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_only_a_preview_without_access_takes_its_hosts_from_the_export(repository):
     def hosts(**variables):
-        done = run_ansible("ansible-inventory", "-i", "cluster.nodenet.yml", "--list", "-e", json.dumps(variables),
-                           folder=repository)
-        return json.loads(done.stdout).get("nodes", {}).get("hosts") or " ".join(done.stderr.split())
+        return drive(repository, "hosts.yml", "--list-hosts", inventory="cluster.nodenet.yml", **variables).flat
 
-    write_files(repository, {"services.yml": service()})
-    assert hosts(nodenet_access="none", nodenet_cluster_file="services.yml,cluster.json") == ["node1"]
+    write_files(repository, {"services.yml": service(), "hosts.yml": [{"hosts": "nodes"}]})
+    assert "hosts (1): node1" in hosts(nodenet_access="none", nodenet_cluster_file="services.yml,cluster.json")
     assert "not-in-the-repository does not exist" in hosts(nodenet_cluster_file="cluster.json")
     assert "not-in-the-repository does not exist" in hosts(nodenet_access="none", nodenet_cluster_file="services.yml")

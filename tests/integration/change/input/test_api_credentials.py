@@ -22,8 +22,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_error im
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.transport import connected
+from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, api_server, create_certificates, tls
-from support.harness.playbooks import run_ansible
 from support.samples.user_repository import TOP
 
 NODES = "/api/v1/nodes"
@@ -115,13 +115,14 @@ def test_an_option_is_sent_in_clear_only_if_host_asks_for_it(plain, tmp_path, wa
     assert "is sent in clear" in warnings[-1]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_inventory_sends_no_token_in_clear(plain, tmp_path):
     kubeconfig(tmp_path, plain.host, {"token": TOKEN})
     (tmp_path / "c.nodenet.yml").write_text("plugin: metal.nodenet.cluster\nkubeconfig: config\n")
-    done = run_ansible("ansible-inventory", "-i", str(tmp_path / "c.nodenet.yml"), "--list")
+    (tmp_path / "play.yml").write_text("- hosts: nodes\n")
+    run = drive(tmp_path, "play.yml", "--list-hosts", inventory="c.nodenet.yml")
     assert credentials_seen(plain) == []
-    assert "no credentials are sent" in " ".join(done.stderr.split())
+    assert "no credentials are sent" in run.flat
 
 
 def test_no_client_follows_a_redirect_away_from_tls(secure, plain, tmp_path):
@@ -200,7 +201,7 @@ def oidc_user(issuer, **changes):
     return {**CERTIFICATE, "auth-provider": {"name": "oidc", "config": {**issuer.config, **changes}}}
 
 
-@pytest.mark.slow
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("dump", "load"), [(yaml.safe_dump, yaml.safe_load), (json.dumps, json.loads)])
 @pytest.mark.parametrize("secret", [{}, {"client-secret": "a&b"}], ids=["public", "confidential"])
 def test_new_tokens_are_saved_for_kubectl(secure, issuer, tmp_path, dump, load, secret):
@@ -245,7 +246,7 @@ def test_a_refusal_of_the_issuer_shows_no_token(secure, issuer, tmp_path):
         read(kubeconfig=kubeconfig(tmp_path, secure.host, oidc_user(issuer, **{"refresh-token": "used"})))
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_playbook_follow_gives_kubernetes_core_a_token_and_tls(secure, issuer, tmp_path):
     path = kubeconfig(tmp_path, secure.host, oidc_user(issuer))
     (tmp_path / "action_plugins").symlink_to(TOP / "playbooks/action_plugins")
@@ -254,6 +255,5 @@ def test_the_playbook_follow_gives_kubernetes_core_a_token_and_tls(secure, issue
         {"ansible.builtin.assert": {"that": [
             f"read.options.host == '{secure.host}'",
             "'refresh-token' not in lookup('ansible.builtin.file', read.options.kubeconfig)"]}}]}]))
-    done = run_ansible("ansible-playbook", str(tmp_path / "play.yml"), environment={"K8S_AUTH_HOST": "http://127.0.0.1:1"})
-    assert done.returncode == 0, done.stdout + done.stderr
+    drive(tmp_path, "play.yml", inventory="localhost,", environment={"K8S_AUTH_HOST": "http://127.0.0.1:1"}).ok()
     assert "refresh-1" in (tmp_path / "config").read_text()

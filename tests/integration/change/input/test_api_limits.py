@@ -38,8 +38,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.commands import run_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.api import read_workloads
+from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, tls_api_server
-from support.harness.ansible_cli import run_ansible
 from support.harness.waiting import wait_until
 
 OK = b"HTTP/1.1 200 OK\r\nConnection: close\r\n"
@@ -221,14 +221,14 @@ def test_a_command_whose_stream_only_drips_ends(start, piece):
         run_command(new_transport(), "/pod", "true", b"", 0.5)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_inventory_has_a_timeout(tmp_path):
     with server(silence) as (api, _requests):
         config = kubeconfig(api, "")["kubeconfig"]
         (tmp_path / "config").write_text(json.dumps({**config, "users": [{"name": "c", "user": {"token": "secret"}}]}))
         (tmp_path / "c.nodenet.yml").write_text("plugin: metal.nodenet.cluster\nkubeconfig: config\ntimeout: 1\n")
-        done = run_ansible("ansible-inventory", "-i", str(tmp_path / "c.nodenet.yml"), "--list")
-    assert NO_ANSWER in " ".join(done.stderr.split())
+        (tmp_path / "play.yml").write_text("- hosts: nodes\n")
+        assert NO_ANSWER in drive(tmp_path, "play.yml", "--list-hosts", inventory="c.nodenet.yml").flat
 
 
 def kubeconfig(api, script):

@@ -18,9 +18,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing impo
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster import api_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
+from support.drivers.own_tasks import drive_plays
 from support.fakes.certificates import Authority
 from support.fakes.cluster_api import TOKEN, ClusterApi, api_server, tls, tls_api_server
-from support.harness.playbooks import changed, failure, run_plays
+from support.harness.playbooks import changed, failure
 from support.samples.builders import endpoint_slice, service
 
 KINDS_OPTION = yaml.safe_load(cluster_snapshot.DOCUMENTATION)["options"]["api"]["suboptions"]["kinds"]
@@ -152,7 +153,6 @@ def test_a_kind_that_is_forbidden_in_one_api_is_read_from_the_other(server: Clus
 
 
 @pytest.mark.parametrize("resource", ["ippools", "bgpconfigurations", "felixconfigurations"])
-@pytest.mark.slow
 def test_calicos_rules_are_not_removed_because_a_permission_is_missing(server: ClusterApi, resource: str) -> None:
     server.set_list(CRD + "/clusterinformations",
                     "crd.projectcalico.org/v1", "ClusterInformation", [bare("ClusterInformation", "default")])
@@ -284,9 +284,8 @@ def test_certificates_that_are_not_accepted(tmp_path: Path) -> None:
 # --- in a play ---
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("how", ["token", "kubeconfig as a file", "kubeconfig inline"])
 @pytest.mark.slow
+@pytest.mark.parametrize("how", ["token", "kubeconfig as a file", "kubeconfig inline"])
 def test_a_snapshot_from_the_api(request: pytest.FixtureRequest, tmp_path: Path, how: str) -> None:
     server = request.getfixturevalue("server" if how == "token" else "tls_server")
     (tmp_path / "kubeconfig").write_text(yaml.safe_dump(kubeconfig(server)))
@@ -296,7 +295,7 @@ def test_a_snapshot_from_the_api(request: pytest.FixtureRequest, tmp_path: Path,
     task = {"metal.nodenet.cluster_snapshot": {"api": {**api, "page_size": 2}, "dest": str(tmp_path / "snapshots")},
             "register": "snapshot"}
     (tmp_path / "tmp").mkdir()
-    done = run_plays(tmp_path, [{"hosts": "localhost", "tasks": [
+    done = drive_plays(tmp_path, [{"hosts": "localhost", "tasks": [
         task, {"ansible.builtin.debug": {"msg": "{{ snapshot | to_json }}"}}]}], {}, "-vvvv",
         environment={"TMPDIR": str(tmp_path / "tmp")})
     assert changed(done) == {"localhost": 1}
@@ -307,7 +306,7 @@ def test_a_snapshot_from_the_api(request: pytest.FixtureRequest, tmp_path: Path,
     left = [path for path in (tmp_path / "tmp").rglob("*") if path.is_file()]
     assert left == [], "temporary files of the client remain"
     server.faults[NODES] = [500]
-    refused = run_plays(tmp_path, [{"hosts": "localhost", "tasks": [task]}], {}, "-vvvv")
+    refused = drive_plays(tmp_path, [{"hosts": "localhost", "tasks": [task]}], {}, "-vvvv")
     assert "/api/v1/nodes: 500" in failure(refused)
     assert TOKEN not in refused.text
     assert len(list((tmp_path / "snapshots").glob("cluster-*"))) == 1
