@@ -22,7 +22,9 @@
   tags: *tags
   block:
     - name: Judge and write the changes
-      ansible.builtin.include_tasks: "{{ lookup('metal.nodenet._conductor', 'after_look', fleet_look) or 'judge.yml' }}"
+      # For each later include, ansible-core 2.18 evaluates this path again, without the host's variables.
+      ansible.builtin.include_tasks: >-
+        {{ lookup('metal.nodenet._conductor', 'after_look', fleet_look | default({})) or 'judge.yml' }}
       when: lookup('metal.nodenet._conductor', 'after_look', fleet_look) is truthy
       run_once: >-  # noqa: run-once[task]
         {{ fleet_look.is_in_step | default(false)
