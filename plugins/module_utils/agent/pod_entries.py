@@ -206,13 +206,15 @@ def between_pod_updates(node: NodeState, lock: Callable[[], AbstractContextManag
         with lock():
             yield
         return
-    from ..pods.local import LOCAL_PODS, PodReader
+    from ..pods.local import LOCAL_PODS, read_pods
 
-    deadline = time.monotonic() + _FOLLOWING_TIME
+    deadline, is_stale = time.monotonic() + _FOLLOWING_TIME, False
     while True:
         with lock():
-            pods = PodReader().read()
-            if time.monotonic() > deadline or not any(is_outdated(module, pods) for module in modules):
+            is_late = time.monotonic() > deadline
+            pods = read_pods(is_stale or is_late)
+            is_stale = not is_late and any(is_outdated(module, pods) for module in modules)
+            if not is_stale:
                 node.facts[LOCAL_PODS.key] = pods
                 yield
                 return

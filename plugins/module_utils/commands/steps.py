@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -68,7 +68,8 @@ def main() -> None:
                             "used_names": {"type": "dict"}, MAY_STAY: {"type": "bool"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
-    answer = _answer(module)
+    with nullcontext() if module.params["writes"] else shared_reads.only_looking():
+        answer = _answer(module)
     has_changes = answer.get("checked") or any(result.get("changed")
                                                for result in answer.get("step_results", {}).values())
     if module.params[MAY_STAY] and has_changes and not module.check_mode:

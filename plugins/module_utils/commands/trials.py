@@ -19,6 +19,7 @@ from ..expectations.results import as_json, from_json, module_with_objects
 from ..expectations.trials.records import TrialPhase, TrialSet
 from ..expectations.trials.sending import first_trials
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel import shared_reads
 from ..state_dir import StateDir
 from .module_exit import exit_with
 from .resident import stay
@@ -65,6 +66,12 @@ def _run(order: TrialSet, phase: str | None, expectations: Mapping[str, Any] | N
          write: Mapping[str, Any] | None) -> TrialSet:
     if phase and phase != TrialPhase.BEFORE:
         return repeat(order, phase)
+    return _before_write(order, phase, expectations, write)
+
+
+@shared_reads.only_looking()
+def _before_write(order: TrialSet, phase: str | None, expectations: Mapping[str, Any] | None,
+                  write: Mapping[str, Any] | None) -> TrialSet:
     # A phase under the guard rarely needs this code, so it loads none of it.
     from ..expectations.trials.clients import NodeClients
     from ..node_state.from_kernel import KernelState

@@ -6,9 +6,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 from ..netfilter.backend_names import AUTO
+from ..netfilter.kernel import shared_reads
 from ..netfilter.kernel.backend import IptablesTools, backends_to_read, find_tools
 from ..netfilter.kernel.borrowed_tools import BorrowedTools
 from ..netfilter.kernel.embedded_proxy import runs_proxy
@@ -16,6 +18,7 @@ from ..netfilter.kernel.fingerprint import current_generation
 from ..netfilter.kernel.ipset import Ipset
 from ..netfilter.kernel.nft import chains_and_sets
 from ..netfilter.kernel.nft_messages import Fields
+from ..netfilter.kernel.process import find_tool
 from ..netfilter.kernel.programs import (
     EMBEDDING_PROGRAMS,
     FELIX_PROGRAMS,
@@ -26,6 +29,7 @@ from ..netfilter.kernel.programs import (
 from ..netfilter.kernel.set_forms import tables_of_newer_nft, unportable_sets
 from ..netfilter.model import CurrentSet, Tables
 from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.rules.save_format import Dump
 from .part import Part
 from .parts.host import PROGRAMS
@@ -129,7 +133,11 @@ class KernelState(NodeState):
 
     def _list_table(self, family: str, name: str) -> str | None:
         self.generation()
-        return self.run_nft_list(family, name)
+        read = partial(self.run_nft_list, family, name)
+        # Most modules read the own table. It is small, and only transactions change it.
+        if name == OWN_TABLE and not self._read_only and (path := find_tool("nft")):
+            return shared_reads.rules(path, read, f"table {family} {name}")
+        return read()
 
     def _backends(self, tools: IptablesTools, requested: str) -> Sequence[str]:
         return backends_to_read(tools, requested)

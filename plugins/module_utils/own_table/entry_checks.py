@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
 from ipaddress import ip_address, ip_interface
 
 from ..blanks import read_blanks
@@ -43,11 +44,18 @@ def _reserved_addresses(node: NodeState) -> dict[str, str]:
     reserved = {_LIMITED_BROADCAST: "the broadcast address", "0.0.0.0": "no address of a host",
                 "::": "no address of a host"}
     for name, link in node.read(NETWORK).links.items() if node.has(NETWORK) else ():
-        for own in map(ip_interface, link.addresses):
-            subnet = own.network
-            if subnet.num_addresses < _SMALLEST_WITH_RESERVED:
-                continue
-            reserved[str(subnet.network_address)] = f"the network address of {subnet} on {name}"
-            if subnet.version == 4:
-                reserved[str(subnet.broadcast_address)] = f"the broadcast address of {subnet} on {name}"
+        for own in link.addresses:
+            reserved.update((address, f"{description} on {name}") for address, description in _reserved_beside(own))
     return reserved
+
+
+# The link of each pod has an address on the node.
+@lru_cache(1024)
+def _reserved_beside(own: str) -> tuple[tuple[str, str], ...]:
+    """Return the reserved addresses in the subnet of an address, each with its description."""
+    subnet = ip_interface(own).network
+    if subnet.num_addresses < _SMALLEST_WITH_RESERVED:
+        return ()
+    first = str(subnet.network_address), f"the network address of {subnet}"
+    last = str(subnet.broadcast_address), f"the broadcast address of {subnet}"
+    return (first, last) if subnet.version == 4 else (first,)

@@ -19,6 +19,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel import shared_reads
 from ..netfilter.kernel.interfaces import global_addresses, namespace_cookie
 from ..netfilter.kernel.namespaces import in_pods, is_of_user, named_namespaces, pids_by_namespace, pod_uid
 from ..netfilter.kernel.routes import PAIRS
@@ -124,6 +125,11 @@ class PodReader:
                 if sandbox.inode not in cached and (sandbox.peer in links or not sandbox.peer)]
 
 
+def read_pods(is_stale: bool = False) -> list[LocalPod]:
+    """Return the pods of this node. ``is_stale``: see ``shared_reads.seen``. Raises ``NetfilterError``."""
+    return shared_reads.seen("pods", PodReader().read, is_stale)
+
+
 def _of_runtime(sandboxes: Sequence[_Sandbox], cached: Collection[int]) -> list[_Sandbox]:
     unproven = {sandbox.inode for sandbox in sandboxes if sandbox.is_of_user and sandbox.inode not in cached}
     if unproven:
@@ -179,7 +185,7 @@ def _shows_names(node: NodeState) -> bool:
     return has_kubelet() or not (pods or any(link.kind in PAIRS for link in node.read(NETWORK).links.values()))
 
 
-LOCAL_PODS: Part[list[LocalPod]] = Part("local pods", "pods", read=lambda _node: PodReader().read(),
+LOCAL_PODS: Part[list[LocalPod]] = Part("local pods", "pods", read=lambda _node: read_pods(),
                                         from_json=lambda rows: [LocalPod(*row) for row in rows], unknown=[])
 #: Whether a pod is not on the node if no ``LocalPod`` has its name.
 SHOWS_NAMES: Part[bool] = Part("shows names", "names of pods", read=_shows_names, from_json=bool, unknown=False)

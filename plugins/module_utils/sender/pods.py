@@ -10,10 +10,10 @@ from contextlib import ExitStack, suppress
 
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.interfaces import local_addresses
-from ..netfilter.kernel.namespaces import run_in
+from ..netfilter.kernel.namespaces import run_in_each
 from ..netfilter.kernel.nft import nft_tables
 from ..netfilter.kernel.pod_namespaces import find_namespaces
-from ..netfilter.kernel.rtnetlink import read_network
+from ..netfilter.kernel.rtnetlink import link_kinds
 from ..netfilter.kernel.table_names import legacy_tables
 from ..netfilter.model import FAMILIES
 from ..trace.model.ranges import contains, union
@@ -36,9 +36,9 @@ def find_pods(networks: Sequence[str], cleanup: ExitStack, uids: Mapping[str, st
     namespaces = find_namespaces(lambda address: contains(ranges[family_in(address)], address_number(address)), uids,
                                  cleanup)
     descriptors = {namespace.descriptor for namespace in namespaces.values()}
-    with_rules = set(filter(_may_have_rules, descriptors))
+    has_rules = run_in_each(descriptors, _may_have_rules)
     # A connection from an abandoned sandbox says nothing about the Pod that should have its address.
-    sources = [Source(address, namespace.descriptor, namespace.descriptor in with_rules, namespace.pid,
+    sources = [Source(address, namespace.descriptor, has_rules.get(namespace.descriptor, True), namespace.pid,
                       namespace.is_abandoned)
                for address, namespace in namespaces.items() if not (namespace.is_abandoned and address in uids)]
     # Other nodes begin with the lowest address. Their echo requests would change the segment size of the same pair.
@@ -46,15 +46,10 @@ def find_pods(networks: Sequence[str], cleanup: ExitStack, uids: Mapping[str, st
                                                -address_number(source.address)))
 
 
-def _may_have_rules(namespace: int) -> bool:
-    with suppress(NetfilterError, OSError):
-        return run_in(namespace, _has_own_rules)
+def _may_have_rules() -> bool:
+    with suppress(NetfilterError):
+        return bool(nft_tables() or any(map(legacy_tables, FAMILIES)) or link_kinds().intersection(_DIVERTING_LINKS))
     return True
-
-
-def _has_own_rules() -> bool:
-    return bool(nft_tables()) or any(map(legacy_tables, FAMILIES)) or any(
-        link.kind in _DIVERTING_LINKS for link in read_network()["links"].values())
 
 
 def find_sources(addresses: Sequence[str], cleanup: ExitStack, uids: Mapping[str, str] | None = None) -> list[Source]:

@@ -12,6 +12,7 @@ from functools import cached_property
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.interfaces import local_addresses
+from ...netfilter.kernel.namespaces import in_pods
 from ...netfilter.model import FAMILIES
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
@@ -109,14 +110,24 @@ class NodeClients:
             route = routing[family].route_to(ranges)
             return bool(route.interfaces) and not route.gateway and uplinks.isdisjoint(route.interfaces)
 
-        return [pod for pod in find_pods(_EVERYWHERE, self._cleanup) if is_pod(pod.address)]
+        return [pod for pod in self._find_linked() if is_pod(pod.address)]
+
+    def _find_linked(self) -> list[Source]:
+        return find_pods(_EVERYWHERE, self._cleanup)
+
+
+class _CountedClients(NodeClients):
+    """Clients that send nothing. They need no namespace and no order, so their rules and sockets are not read."""
+
+    def _find_linked(self) -> list[Source]:
+        return [Source(address) for own in in_pods(bool, lambda _namespace, own: own) for address in own]
 
 
 def count_triable(node: NodeState, request: ExpectationRequest, objects: RunObjects, order: TrialSet) -> int:
     """Return for how many entries a node has a target and a client. This sends nothing, and only selects the canary."""
-    with suppress(NetfilterError), ExitStack() as cleanup:
+    with suppress(NetfilterError, OSError), ExitStack() as cleanup:
         order = TargetFinder(node, request, objects, order).completed_order()
-        clients = NodeClients(node, order, cleanup)
+        clients = _CountedClients(node, order, cleanup)
         return sum(bool(entry.targets) if entry.expectation.source == OUTSIDE else clients.has_client_for(entry)
                    for entry in order.entries)
     return 0

@@ -15,6 +15,7 @@ import struct
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import cache
 from typing import TypeVar
 
 from .interfaces import local_addresses
@@ -48,10 +49,24 @@ def run_in(namespace: int, action: Callable[[], _Result]) -> _Result:
         return thread.submit(enter_and_run).result()
 
 
+def run_in_each(namespaces: Iterable[int], action: Callable[[], _Result]) -> dict[int, _Result]:
+    """Return what an action returns in each network namespace, with one thread. ``OSError`` leaves a namespace out."""
+    def visit_all() -> dict[int, _Result]:
+        results = {}
+        for namespace in namespaces:
+            with suppress(OSError):
+                _enter(namespace)
+                results[namespace] = action()
+        return results
+
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(visit_all).result()
+
+
 def run_in_new_network(action: Callable[[], _Result]) -> _Result:
     """Return what an action returns in an empty network namespace, which ends with it. Raises ``OSError``."""
     def create_and_run() -> _Result:
-        if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET):
+        if _libc().unshare(_CLONE_NEWNET):
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
         return action()
 
@@ -151,8 +166,13 @@ def named_namespaces() -> set[int]:
     return inodes
 
 
+@cache
+def _libc() -> ctypes.CDLL:
+    return ctypes.CDLL(None, use_errno=True)
+
+
 def _enter(namespace: int) -> None:
-    setns = ctypes.CDLL(None, use_errno=True).setns
+    setns = _libc().setns
     # The unit of the follower has RestrictNamespaces, with which systemd refuses a call that names no type.
     if setns(namespace, _CLONE_NEWNET) and (ctypes.get_errno() != errno.EINVAL or setns(namespace, 0)):
         raise OSError(ctypes.get_errno(), f"a namespace cannot be entered: {os.strerror(ctypes.get_errno())}")
@@ -194,5 +214,7 @@ def _has_link_to(other: int) -> bool:
         except OSError:
             return False
     other_id = dict(attributes(reply, _ID_HEADER_BYTES))[_NETNSA_NSID]
+    # Most links need not be parsed.
+    encoded = attribute(_IFLA_LINK_NETNSID, other_id)
     return _NUMBER.unpack(other_id)[0] >= 0 and any(
-        (_IFLA_LINK_NETNSID, other_id) in attributes(link, _LINK_HEADER_BYTES) for link in links)
+        (_IFLA_LINK_NETNSID, other_id) in attributes(link, _LINK_HEADER_BYTES) for link in links if encoded in link)

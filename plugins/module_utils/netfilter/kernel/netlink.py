@@ -200,8 +200,9 @@ def _raise_error(body: bytes) -> None:
 
 def attributes(data: bytes, start: int = 0) -> Iterator[tuple[int, bytes]]:
     """Return type and value of each attribute from ``start`` on."""
-    while start + 4 <= len(data):
-        length, kind = _ATTRIBUTE.unpack_from(data, start)
+    last, unpack = len(data) - _ATTRIBUTE.size, _ATTRIBUTE.unpack_from
+    while start <= last:
+        length, kind = unpack(data, start)
         if length < 4:
             return
         yield kind & _TYPE_MASK, data[start + 4:start + length]

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ..errors import NetfilterError
 from .listeners import node_listeners
-from .namespaces import in_pods, pids_by_namespace, pod_uid, run_in
+from .namespaces import in_pods, pids_by_namespace, pod_uid, run_in_each
 
 
 class PodNamespace(NamedTuple):
@@ -50,10 +50,10 @@ def find_namespaces(is_wanted: Callable[[str], bool], uids: Mapping[str, str],
         # In the other order, a pod that starts in between would have no process.
         pids = pids_by_namespace()
         sees_processes = any(inode in pids for inode in inodes)
+        own = {descriptor: pids.get(os.fstat(descriptor).st_ino, []) for descriptor, _wanted in kept}
+        listeners = run_in_each((descriptor for descriptor in own if not own[descriptor]), node_listeners)
         for descriptor, wanted in kept:
-            own = pids.get(os.fstat(descriptor).st_ino, [])
-            is_abandoned = not own and run_in(descriptor, node_listeners) == []
-            holder = PodNamespace(descriptor, *_program(own), True, is_abandoned)
+            holder = PodNamespace(descriptor, *_program(own[descriptor]), True, listeners.get(descriptor) == [])
             for address in wanted:
                 holders.setdefault(address, []).append(holder)
         pids.pop(os.stat("/proc/thread-self/ns/net").st_ino, None)

@@ -90,6 +90,13 @@ def read_links() -> dict[str, Link]:
         return _read_links(kernel)
 
 
+def link_kinds() -> set[str]:
+    """Return the kinds of all links. Raises ``NetfilterError``."""
+    with _kernel("links") as kernel:
+        messages = kernel.dump(_GET_LINK, bytes(_LINK.size))
+    return {printable_name(_nested(dict(attributes(message, _LINK.size)), _INFO).get(1, b"")) for message in messages}
+
+
 def _read_links(kernel: Netlink) -> dict[str, Link]:
     messages = [(_LINK.unpack_from(message)[3], _LINK.unpack_from(message)[4], dict(attributes(message, _LINK.size)))
                 for message in kernel.dump(_GET_LINK, bytes(_LINK.size))]

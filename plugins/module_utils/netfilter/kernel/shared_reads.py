@@ -4,7 +4,7 @@
 """Lets the modules of one execution share what they read, as long as another read would give the same.
 
 Each module reads the node and the cluster file by itself. On a large node, ``iptables-save`` takes seconds, and so does
-parsing its output or that file.
+parsing its output or that file. To find the pods means to enter each network namespace.
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ _outputs: dict[tuple[str, str], tuple[object, Any] | None] | None = None
 _parsed: dict[bytes, Any] = {}
 #: A review compares the input of two runs.
 _MOST_PARSED = 2
+#: What an execution that changes nothing has read, by subject and network namespace. None in any other.
+_seen: dict[tuple[str, int], Any] | None = None
 
 
 @contextmanager
@@ -37,6 +39,28 @@ def enabled() -> Iterator[None]:
     finally:
         _outputs = None
         _parsed.clear()
+
+
+@contextmanager
+def only_looking() -> Iterator[None]:
+    """Share also what has no sign of a change, such as routes and pods. This block must not change the node."""
+    global _seen  # pylint: disable=global-statement
+    _seen = {}
+    try:
+        yield
+    finally:
+        _seen = None
+
+
+def seen(subject: str, read: Callable[[], _Output], is_stale: bool = False) -> _Output:
+    """Return what this look has read before, unless the caller knows it to be stale. Nobody may change the result."""
+    if _seen is None:
+        return read()
+    key = subject, os.stat("/proc/thread-self/ns/net").st_ino
+    if is_stale or key not in _seen:
+        _seen[key] = read()
+    result: _Output = _seen[key]
+    return result
 
 
 def parsed(content: bytes, parse: Callable[[], _Output]) -> _Output:
@@ -55,9 +79,9 @@ def version(path: str, read: Callable[[str], _Output]) -> _Output:
     return _shared("version", path, lambda: _file_identity(path), lambda: read(path))
 
 
-def rules(path: str, read: Callable[[], _Output]) -> _Output:
+def rules(path: str, read: Callable[[], _Output], subject: str = "rules") -> _Output:
     """Return the rules that a command reads from nftables. They are read again after a transaction of any program."""
-    return _shared("rules", path, lambda: (_file_identity(path), nft_generation()), read)
+    return _shared(subject, path, lambda: (_file_identity(path), nft_generation()), read)
 
 
 def _shared(subject: str, path: str, conditions: Callable[[], object], read: Callable[[], _Output]) -> _Output:

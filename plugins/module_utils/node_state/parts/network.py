@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ...netfilter.kernel import shared_reads
 from ...netfilter.kernel.routes import LINK_SYSCTLS, LOCAL_TABLE, OWN_PROTOCOL, Link, Route
 from ...netfilter.kernel.rtnetlink import read_network
 from ..part import Part
@@ -61,4 +62,5 @@ def _route(route: Route) -> Route:
                           multipath=tuple((gateway, name) for gateway, name in route.multipath))
 
 
-NETWORK = Part("network", "routes and sysctls", read=lambda _node: _read(), from_json=_from_json, unknown={})
+NETWORK = Part("network", "routes and sysctls", read=lambda _node: shared_reads.seen("network", _read),
+               from_json=_from_json, unknown={})

@@ -14,6 +14,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster import file
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import shared_reads
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import find_tools
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import LOCAL_PODS, read_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from support.harness.fleet import cluster
 from support.harness.node import node
@@ -48,6 +51,40 @@ def test_a_change_by_another_program_is_seen(backend):
 
     with node(backend) as host:
         host.run_inside(read_around_a_change)
+
+
+def test_the_own_table_is_listed_again_only_after_a_transaction():
+    def read_around_a_change():
+        with shared_reads.enabled():
+            first = KernelState().table_text("ipv4", "nodenet")
+            assert KernelState().table_text("ipv4", "nodenet") is first
+            host.exec("nft", "add chain ip nodenet other")
+            assert "other" in KernelState().table_text("ipv4", "nodenet")
+
+    with node() as host:
+        host.exec("nft", "add table ip nodenet")
+        host.run_inside(read_around_a_change)
+
+
+def test_only_a_look_shares_pods_and_links():
+    def known():
+        state = KernelState()
+        return len(state.read(LOCAL_PODS)), "pod" in state.read(NETWORK).links
+
+    def read_around_a_new_pod():
+        with shared_reads.enabled():
+            assert known() == (0, False)
+            with shared_reads.only_looking():
+                assert known() == (0, False)
+                host.ip("link", "add", "pod", "type", "veth", "peer", "name", "eth0", "netns", pod.name)
+                pod.ip("addr", "add", "10.244.1.5/32", "dev", "eth0")
+                assert known() == (0, False)
+                assert read_pods(is_stale=True)
+                assert known() == (1, False)
+            assert known() == (1, True)
+
+    with node() as host, node() as pod:
+        host.run_inside(read_around_a_new_pod)
 
 
 def test_a_replaced_command_is_asked_again_for_its_version(tmp_path):
