@@ -98,7 +98,7 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
         _check_hash(source.path, data, source.sha256)
         if source.state_dir is not None:
             _keep_copy(StateDir(source.state_dir), source.path, source.sha256, data, warnings)
-    items = parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
+    items = _items_in(source, data, warnings)
     if source.sha256 is None:
         items = with_proxy_config(items)
     # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
@@ -107,6 +107,15 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
         # A snapshot has its corrections already.
         items = items if corrections_in(items) else [*items, *correction_items(items)]
     return in_one_group(items, warnings) if source.sha256 is None else items
+
+
+def _items_in(source: ClusterFile, data: bytes, warnings: list[str]) -> list[Any]:
+    folder, name = os.path.split(source.path)
+    if source.sha256 is None and os.path.basename(folder) == CACHE and _sha256(name.removesuffix(CACHE_SUFFIX)):
+        # An earlier run has checked the keys. Only the copy of a user's file can have more than JSON.
+        with suppress(ClusterFileError):
+            return parse_items(source.path, data, trusted=True)
+    return parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
 
 
 def cluster_objects(options: ModuleOptions, objects: Sequence[Any] | None, warnings: list[str]) -> Sequence[Any] | None:

@@ -104,9 +104,11 @@ def local_routes(broadcast: bool = False) -> list[LocalRoute]:
 
 def _parse_route(family: int, message: bytes, expected_type: int) -> LocalRoute | None:
     _family, _length, _source, _tos, short_table, _protocol, _scope, route_type, _flags = _RTMSG.unpack_from(message)
+    if route_type != expected_type:
+        return None
     fields = dict(attributes(message, _RTMSG.size))
     table = struct.unpack("=I", fields[_RTA_TABLE])[0] if _RTA_TABLE in fields else short_table
-    if route_type != expected_type or table != _RT_TABLE_LOCAL or _RTA_DST not in fields or _RTA_OIF not in fields:
+    if table != _RT_TABLE_LOCAL or _RTA_DST not in fields or _RTA_OIF not in fields:
         return None
     try:
         interface = socket.if_indextoname(struct.unpack("=I", fields[_RTA_OIF])[0])

@@ -5,12 +5,14 @@
 
 from __future__ import annotations
 
+import gzip
 import hashlib
 import json
 from collections import Counter
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import file
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, read_input
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import shared_reads
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import find_tools
@@ -132,6 +134,18 @@ def test_a_look_parses_the_cluster_file_once(nft_agent, monkeypatch, tmp_path):
     result = run_steps(nft_agent, {"kube_nat_chains": sent, "calico_masq": sent}, True, outlook=OUTLOOK)
     assert result["outlook"]["traffic"]
     assert (tmp_path / "parses").read_text() == "x"
+
+
+@pytest.mark.parametrize(("prompt", "parses"), [(b"", 1), (b"$ kubectl get nodes -o json\n", 4)])
+def test_a_stored_copy_is_parsed_once_unless_it_has_more_than_json(monkeypatch, tmp_path, prompt, parses):
+    parse_json, calls, objects = file.parse_json, [], cluster(["10.244.1.5"])
+    path = tmp_path / "cache" / f"{'0' * 64}.json.gz"
+    path.parent.mkdir()
+    path.write_bytes(gzip.compress(prompt + json.dumps(objects).encode()))
+    monkeypatch.setattr(file, "parse_json", lambda *arguments: calls.append(1) or parse_json(*arguments))
+    with shared_reads.enabled():
+        assert [read_input(ClusterFile(str(path)), []) for _module in range(2)] == [objects["items"]] * 2
+    assert len(calls) == parses
 
 
 def test_only_the_two_files_that_were_used_last_stay_parsed():
