@@ -195,8 +195,10 @@ class _Search:
             self._check_time()
             module, before = patch.run[0].name, [change.after for change in again.changes]
             waiting[module].append(patch)
+            # Planning also leaves facts for later patches.
+            known = again.known_plans(module, patch.run[1]) if patch is patches[-1] else None
             try:
-                plans = list(filter(None, plans_on(again, *patch.run)[0]))
+                plans = list(filter(None, known or plans_on(again, *patch.run)[0]))
             except (NetfilterError, ValueError):
                 # A new value can be invalid beside the old value of another option.
                 if patch is last[module]:

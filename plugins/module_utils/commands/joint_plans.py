@@ -63,6 +63,7 @@ def plan_in_order(whole: WholeRun, runs: Sequence[ModuleRun], changing: Collecti
         plans, context = plans_on(whole, definition, params)
         if plans and (is_changing or any(plans)):
             planned.append(run_plan(plans, context))
+            whole.note_plans(definition.name, params, plans)
             for plan in plans:
                 whole.add(plan)
             # Most runs only change endpoints, and each further module would read the cluster again.

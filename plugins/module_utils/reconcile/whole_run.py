@@ -5,8 +5,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from copy import copy
+from typing import Any
 
 from ..node_state.state import NodeState
 from ..trace.compare.traffic import RulesChange, TrafficEffects
@@ -51,6 +52,8 @@ class WholeRun(JointChange):
         #: The state on which the next module must plan.
         self.node: PlannedState
         self._first = node
+        #: The module that has planned first, with its parameters and plans.
+        self._first_plans: tuple[str, Mapping[str, Any], Sequence[DataplanePlan]] | None = None
         super().__init__(node, tables)
 
     def without_plans(self) -> WholeRun:
@@ -59,6 +62,17 @@ class WholeRun(JointChange):
         run.node = run._first = self._first.with_own_facts()
         run.changes, run._plans = [RulesChange(change.before, change.before) for change in self.changes], []
         return run
+
+    def note_plans(self, module: str, params: Mapping[str, Any], plans: Sequence[DataplanePlan]) -> None:
+        """Keep the plans of a module for :meth:`known_plans`, before they are added."""
+        if not self._plans:
+            self._first_plans = module, params, plans
+
+    def known_plans(self, module: str, params: Mapping[str, Any]) -> Sequence[DataplanePlan] | None:
+        """Return the plans that these parameters have had for the same rules; None if they are unknown."""
+        if self._plans or not self._first_plans or self._first_plans[:2] != (module, params):
+            return None
+        return self._first_plans[2]
 
     def add(self, plan: DataplanePlan) -> None:
         """Add a plan that was made for ``node``."""

@@ -35,7 +35,6 @@ def find_namespaces(is_wanted: Callable[[str], bool], uids: Mapping[str, str],
 
     ``uids``: those of the Pods, by address. ``cleanup`` closes the namespaces.
     """
-    holders = dict[str, list[PodNamespace]]()
     kept: list[tuple[int, list[str]]] = []
 
     def visit(namespace: int, addresses: list[str]) -> int:
@@ -50,12 +49,7 @@ def find_namespaces(is_wanted: Callable[[str], bool], uids: Mapping[str, str],
         # In the other order, a pod that starts in between would have no process.
         pids = pids_by_namespace()
         sees_processes = any(inode in pids for inode in inodes)
-        own = {descriptor: pids.get(os.fstat(descriptor).st_ino, []) for descriptor, _wanted in kept}
-        listeners = run_in_each((descriptor for descriptor in own if not own[descriptor]), node_listeners)
-        for descriptor, wanted in kept:
-            holder = PodNamespace(descriptor, *_program(own[descriptor]), True, listeners.get(descriptor) == [])
-            for address in wanted:
-                holders.setdefault(address, []).append(holder)
+        holders = _holders(kept, pids)
         pids.pop(os.stat("/proc/thread-self/ns/net").st_ino, None)
     except OSError as error:
         raise NetfilterError(f"the pods of the node could not be found: {error.strerror or error}") from None
@@ -64,6 +58,19 @@ def find_namespaces(is_wanted: Callable[[str], bool], uids: Mapping[str, str],
               for address in (*holders, *filter(is_wanted, uids))}
     return {address: namespace._replace(is_abandoned=namespace.is_abandoned and sees_processes)
             for address, namespace in chosen.items() if namespace}
+
+
+def _holders(namespaces: Sequence[tuple[int, Sequence[str]]],
+             pids: Mapping[int, Sequence[str]]) -> dict[str, list[PodNamespace]]:
+    """Return the namespaces by address. ``namespaces``: the descriptor and the addresses of each."""
+    own = {descriptor: pids.get(os.fstat(descriptor).st_ino, ()) for descriptor, _addresses in namespaces}
+    listeners = run_in_each((descriptor for descriptor in own if not own[descriptor]), node_listeners)
+    holders = dict[str, list[PodNamespace]]()
+    for descriptor, addresses in namespaces:
+        holder = PodNamespace(descriptor, *_program(own[descriptor]), True, listeners.get(descriptor) == [])
+        for address in addresses:
+            holders.setdefault(address, []).append(holder)
+    return holders
 
 
 def program_of(uid: str) -> str:

@@ -13,7 +13,7 @@ from collections import Counter
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, read_input
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes, steps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import shared_reads
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import find_tools
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
@@ -115,6 +115,21 @@ def test_the_review_of_one_module_compares_its_traffic_once(nft_agent, monkeypat
     result = run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/12"]}}, True, outlook=OUTLOOK)
     assert result["outlook"]["nodenet_causes"]["rows"]
     assert (tmp_path / "comparisons").read_text() == "x"
+
+
+def test_the_search_for_causes_plans_only_the_last_run(nft_agent, monkeypatch, tmp_path):
+    plans_on = causes.plans_on
+
+    def logged(whole, definition, params):
+        with open(tmp_path / "plans", "a", encoding="utf-8") as log:
+            log.write(" ".join(params["cidrs"]))
+        return plans_on(whole, definition, params)
+
+    run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/16"]}}, writes=True)
+    monkeypatch.setattr(causes, "plans_on", logged)
+    result = run_steps(nft_agent, {"service_loop_block": {"cidrs": ["10.96.0.0/12"]}}, True, outlook=OUTLOOK)
+    assert result["outlook"]["nodenet_causes"]["rows"]
+    assert (tmp_path / "plans").read_text() == "10.96.0.0/16"
 
 
 @pytest.mark.slow
