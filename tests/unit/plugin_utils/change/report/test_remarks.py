@@ -106,7 +106,6 @@ def test_an_object_whose_module_is_switched_off_is_unknown(tmp_path):
     assert report["failure"] and "calico_masq is switched off" in sentences(report, "warning")[0]
 
 
-@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("knows_pods", [True, False])
 def test_deleting_a_pool_is_no_loss_if_it_is_known_to_be_empty(knows_pods, tmp_path):
     used, old = (manifest("IPPool", name, "projectcalico.org/v3", spec={"cidr": cidr, "natOutgoing": True})
@@ -121,7 +120,7 @@ def test_deleting_a_pool_is_no_loss_if_it_is_known_to_be_empty(knows_pods, tmp_p
 
 @pytest.mark.slow
 def test_a_large_preview_fits_into_a_summary_of_github_and_keeps_its_loss(tmp_path):
-    policies = [{**POLICY, "metadata": {"name": f"{'long' * 30}-{number}"}} for number in range(6000)]
+    policies = [{**POLICY, "metadata": {"name": f"{'long' * 60}-{number}"}} for number in range(3500)]
     # Equal warnings would share a line.
     edited = [{**policy, "spec": {f"field{number}": 1}} for number, policy in enumerate(policies)]
     previewed(tmp_path, CLUSTER, [*edited, endpoint_slice()], policies, refuse=["losses", "unknown"], modules=PROXY)

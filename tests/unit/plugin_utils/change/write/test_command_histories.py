@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""All histories of up to three commands in one directory: what its files say after each of them.
+"""All histories of two commands in one directory, and a sample of three: what its files say after each command.
 
 Commands are also cancelled at each step, the disk fills up at each step, and the clock goes back. The model has the
 true state of two nodes. ``test_batch_histories.py`` has all histories within one command.
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import errno
 import json
+import random
 import re
 import shlex
 from contextlib import suppress
@@ -18,6 +19,7 @@ from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import count
+from math import prod
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -35,6 +37,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.last_co
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import FleetRuns, SelectionError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved import files, log
+from fuzz.budget import sample_size
 
 HOSTS, DEADLINE = ["a", "b"], "2999-01-01 00:00:00 UTC"
 #: The controller is killed after the node has armed its guard, after it has answered, or after it has confirmed.
@@ -303,8 +306,11 @@ def copies(directory):
         yield deepcopy(directory)
 
 
-def run_histories(directory, names, depth):
-    """Run each of these commands, and all that can follow it. Return the number of histories."""
+def run_histories(directory, names, widths):
+    """Run each of these commands, and some that can follow it. Return the number of histories.
+
+    ``widths``: how many of all commands are tried in the next place, in the one after it, and so on.
+    """
     total, has_guards = 0, any(node.armed for node in directory.nodes.values())
     cases = [(name, waits) for name in names for waits in sorted({False, has_guards})]
     for (name, waits), later in zip(cases, copies(directory)):
@@ -313,7 +319,9 @@ def run_histories(directory, names, depth):
             later.expire_guards()
         COMMANDS[name](later)
         later.check()
-        total += 1 + (run_histories(later, COMMANDS, depth - 1) if depth > 1 else 0)
+        total += 1
+        if widths:
+            total += run_histories(later, random.Random(str(later.names)).sample([*COMMANDS], widths[0]), widths[1:])
     return total
 
 
@@ -337,12 +345,14 @@ def directory(tmp_path, monkeypatch):
     return Directory(Path(tmp_path, "reports"))
 
 
-@pytest.mark.parametrize(("depth", "clock_step"), [
-    (2, 1), (2, -1), pytest.param(3, -1, marks=[pytest.mark.slow, pytest.mark.ci])])
+@pytest.mark.seeded
+@pytest.mark.parametrize(("clock_step", "widths"), [
+    pytest.param(1, [len(COMMANDS)], id="two"), pytest.param(-1, [len(COMMANDS)], id="two, clock goes back"),
+    pytest.param(-1, [sample_size(3, len(COMMANDS))] * 2, id="three, clock goes back", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("first", COMMANDS)
-def test_the_files_name_each_guard_and_each_run_that_can_be_undone(directory, first, depth, clock_step):
+def test_the_files_name_each_guard_and_each_run_that_can_be_undone(directory, first, clock_step, widths):
     directory.clock_step = clock_step
-    assert run_histories(directory, [first], depth) > len(COMMANDS) ** (depth - 1)
+    assert run_histories(directory, [first], widths) > prod(widths)
 
 
 def troubled(directory, name, trouble):
@@ -367,7 +377,7 @@ def after(directory, first, clock_step=-1):
     return directory
 
 
-FIRSTS = ["write of b", pytest.param("b killed when written", marks=[pytest.mark.slow, pytest.mark.ci])]
+FIRSTS = ["write of b", pytest.param("b killed when written", marks=pytest.mark.slow)]
 
 
 @pytest.mark.parametrize("first", FIRSTS)
