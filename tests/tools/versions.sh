@@ -58,9 +58,10 @@ use_ansible() {
 test_short() (
     use_ansible "$1"
     cd "$top/tests/integration"
-    pytest -q -m 'not slow' change/window/test_fleet_apply.py change/window/test_fleet_stuck.py change/playbooks/test_playbook_tags.py \
+    pytest -q -m 'not slow' change/window/test_fleet_apply.py change/playbooks/test_playbook_tags.py \
         diagnose/audit/test_fleet_verify.py write/roles/test_roles.py
     pytest -q -m slow change/playbooks/test_masked_secrets.py \
+        change/window/test_fleet_stuck.py::test_each_playbook_has_the_limit \
         change/review/test_role_review.py::test_a_last_batch_that_never_reaches_the_role_hides_no_loss
 )
 

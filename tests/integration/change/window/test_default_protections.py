@@ -5,23 +5,16 @@
 
 import json
 import sys
-from contextlib import ExitStack
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
-from support.networks.reviewed_site import Site
 
-pytestmark = [pytest.mark.play, pytest.mark.ci]
-
-
-@pytest.fixture
-def site(tmp_path):
-    with ExitStack() as stack:
-        yield Site(stack, tmp_path, "role")
+pytestmark = pytest.mark.slow
 
 
-def test_healing_keeps_the_write_of_the_role_kube_nat_and_rollback_undoes_it(site):
+def test_healing_keeps_the_write_of_the_role_kube_nat_and_rollback_undoes_it(make_site):
+    site = make_site("role")
     site.write().ok()
     before, node = site.fleet.saves(), site.fleet.nodes["node1"]
     site.export(pod=6)
@@ -35,8 +28,9 @@ def test_healing_keeps_the_write_of_the_role_kube_nat_and_rollback_undoes_it(sit
     assert site.fleet.saves()["node2"] == before["node2"] and site.hosts_with("10.244.1.6:") == []
 
 
-def test_a_later_batch_writes_no_loss_that_has_appeared_after_the_verdict(site):
+def test_a_later_batch_writes_no_loss_that_has_appeared_after_the_verdict(make_site):
     """While the canary is probed, node2 gets a Service that the export of the run lacks."""
+    site = make_site("role")
     (site.folder / "cluster.json").rename(site.folder / "newer.json")
     site.export(without=["shop/cart"])
     site.write(nodenet_accept="shop/cart").ok()

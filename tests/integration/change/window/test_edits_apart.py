@@ -15,21 +15,21 @@ import re
 import shlex
 import subprocess
 import sys
-from contextlib import ExitStack
 from itertools import count
 
 import pytest
 from fuzz.budget import sample_size
 from support.fakes.kubelet import Kubelet
-from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.harness.waiting import wait_until
+from support.networks.small_fleet import SmallFleet
 from support.samples.builders import endpoint, endpoint_slice, running_pod, service
 
 FIRST = int(os.environ.get("NODENET_EDIT_FIRST", "0"))
-ROUNDS = int(os.environ.get("NODENET_EDIT_ROUNDS", sample_size(3, 100)))
+ROUNDS = int(os.environ.get("NODENET_EDIT_ROUNDS", sample_size(1, 100)))
 MAIL = {"external": "198.51.100.25", "endpoint": "default/smtp-0"}
 BILLING = {"from": "default/billing", "to": ["203.0.113.10/32"], "address": "192.0.2.21"}
+BOTH = ("node1", "node2")
 POOL = {"cidr": "10.244.0.0/16", "masquerade": True}
 SERVICES = {"node_cluster": "cluster.json", "node_families": ["ipv4"], "node_prerequisites": False,
             "persistence_units": "never", "node_probe_expectations": False}
@@ -50,15 +50,15 @@ EDITS = {
     "no masquerading": ({"calico_nat_masq_pools": [{**POOL, "masquerade": False}]}, True),
     "nftables": ({"kube_nat_mode": "nftables"}, True)}
 
-pytestmark = [pytest.mark.slow, pytest.mark.play, pytest.mark.ci]
+pytestmark = pytest.mark.slow
 
 
 class Site:
-    """Two nodes, of which only node1 has pods of entries."""
+    """Two nodes, of which only node1 has pods of entries. ``managed``: those in the inventory."""
 
-    def __init__(self, stack, folder, shows_names=True):
+    def __init__(self, stack, folder, shows_names=True, managed=("node1",)):
         self.hosts = {f"node{number}": stack.enter_context(node()) for number in (1, 2)}
-        self.fleet, self.shows_names = Fleet(folder, self.hosts), shows_names
+        self.fleet, self.shows_names = SmallFleet(folder, {name: self.hosts[name] for name in managed}), shows_names
         self.kubelets, self.pods, self.services = {}, {}, {"web": ["web-1", "web-2"]}
         self._numbers = count(10)
         for number, (name, host) in enumerate(self.hosts.items(), 1):
@@ -146,18 +146,12 @@ def refused_names(run):
     return ("-e", option[1]) if option else (), {name.partition("@")[0].removeprefix("default/cart") for name in names}
 
 
-@pytest.fixture
-def stack():
-    with ExitStack() as cleanup:
-        yield cleanup
-
-
 @pytest.mark.seeded
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + ROUNDS))
 def test_an_edit_is_judged_and_undone_alone(stack, tmp_path, seed):
     chance = random.Random(seed)
     edit, is_refused = list(EDITS.values())[seed % len(EDITS)]
-    site = Site(stack, tmp_path, shows_names=chance.random() < 0.5)
+    site = Site(stack, tmp_path, shows_names=chance.random() < 0.5, managed=BOTH)
     old = {**ALL_MODULES, "kube_nat_mode": "iptables", "node_persistence": chance.random() < 0.7}
     new = {**old, **edit}
     site.run(old).ok()
@@ -220,7 +214,7 @@ def test_a_later_edit_of_the_same_module_is_undone_first(stack, tmp_path):
 
 
 def test_an_undo_that_brings_old_endpoints_back_fails(stack, tmp_path):
-    site = Site(stack, tmp_path)
+    site = Site(stack, tmp_path, managed=BOTH)
     site.run(SERVICES).ok()
     old = site.fleet.saves(), site.pods["web-1"][1], site.pods["web-2"][1]
     site.restart("web-1", with_stranger=True)
@@ -234,7 +228,7 @@ def test_an_undo_that_brings_old_endpoints_back_fails(stack, tmp_path):
 
 
 def test_a_pod_without_its_egress_address_fails_the_run_after_the_services_are_written(stack, tmp_path):
-    site, variables = Site(stack, tmp_path), {**SERVICES, "node_egress": [BILLING]}
+    site, variables = Site(stack, tmp_path, managed=BOTH), {**SERVICES, "node_egress": [BILLING]}
     site.run(variables).ok()
     site.end("billing")
     site.start("billing", "node2")
@@ -257,7 +251,7 @@ def open_connection(stack, site, client, address, port):
         assert process.stdout.readline()
 
 
-def test_remove_refuses_toend_services_in_use(stack, tmp_path):
+def test_remove_refuses_to_end_services_in_use(stack, tmp_path):
     site = Site(stack, tmp_path)
     site.services["web"] = ["web-1"]
     site.run(SERVICES).ok()

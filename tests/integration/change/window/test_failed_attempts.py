@@ -5,31 +5,24 @@
 
 from __future__ import annotations
 
-import json
 import re
 import shutil
-import signal
-import subprocess
 
 import pytest
-from support.harness.fleet import Fleet, cluster
-from support.harness.node import node
-from support.harness.waiting import wait_until
+from support.harness.fleet import cluster
 
+pytestmark = pytest.mark.slow
 REFUSE = {"nodenet_refuse": ["losses"]}
 
 
 @pytest.fixture
-def fleet(tmp_path):
-    """Two nodes after a good run with two Services. The cluster has lost one of them since."""
-    with node() as first, node() as second:
-        fleet = Fleet(tmp_path, {"node1": first, "node2": second}, nodenet_cluster_file="cluster.json",
-                      node_name="{{ inventory_hostname }}", node_prerequisites=False, node_persistence=False,
-                      node_families=["ipv4"], nodenet_serial=["100%"])
-        fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
-        fleet.playbook("apply").ok()
-        fleet.write("cluster.json", cluster(["10.244.1.5"]))
-        yield fleet
+def fleet(make_fleet, request):
+    """One or more nodes after a good run with two Services. The cluster has lost one of them since."""
+    fleet = make_fleet(getattr(request, "param", 1), node_persistence=False, nodenet_serial=["100%"])
+    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+    fleet.playbook("apply").ok()
+    fleet.write("cluster.json", cluster(["10.244.1.5"]))
+    return fleet
 
 
 def assert_kept(fleet, *options):
@@ -41,49 +34,36 @@ def assert_kept(fleet, *options):
     return re.search(r"metal.nodenet.rollback -e nodenet_rollback_run=(\S+)", done.stdout)[1]
 
 
-def apply_command(**variables):
-    return ["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply", "-e", json.dumps(variables)]
-
-
-def fail_apply(fleet, **variables):
-    """Run an apply that fails in a process of its own. ``Fleet`` does not run the functions of atexit."""
-    assert subprocess.run(apply_command(ansible_pipelining=True, **variables), cwd=fleet.folder,
-                          stdin=subprocess.DEVNULL, check=False).returncode
-
-
 def has_rules(fleet):
     return ":KUBE-" in str(fleet.saves())
 
 
-@pytest.mark.play
-@pytest.mark.ci
 def test_only_the_id_undoes_the_run_before_a_refusal(fleet):
     fleet.playbook("apply", **REFUSE).failed("default/web1")
     fleet.playbook("rollback", nodenet_rollback_run=assert_kept(fleet)).ok()
     assert not has_rules(fleet)
 
 
-@pytest.mark.play
 def test_each_kind_of_failure_keeps_the_good_run(fleet):
-    fleet.playbook("plan").ok()
+    fleet.playbook("plan", node_refuse=[]).ok()
     good = fleet.read(".nodenet/log.json")
     fleet.write("empty.json", cluster([], services=0))
     for variables in ({"nodenet_plan": ".nodenet/plan.json", "kube_nat_masquerade_all": True},
                       {"nodenet_commit_confirm_timeout": "soon"}, {"nodenet_hosts": "no_such_group"},
                       {"nodenet_dir": ["a", "b"]}, {"nodenet_cluster_file": "empty.json"},
                       {"ansible_netns_name": "nodenet-test-none"}, {"nodenet_commit_confirm": False, **REFUSE}):
-        fail_apply(fleet, **variables)
+        assert fleet.playbook("apply", **variables).code
         assert not fleet.read(".nodenet/result.json")["complete"], variables
         assert_kept(fleet)
         fleet.write(".nodenet/log.json", good)
     (fleet.folder / "group_vars").mkdir(exist_ok=True)
     (fleet.folder / "group_vars/all.yml").write_text("a: [")
-    fail_apply(fleet)
+    assert fleet.playbook("apply").code
     (fleet.folder / "group_vars/all.yml").unlink()
     assert_kept(fleet)
 
 
-@pytest.mark.play
+@pytest.mark.parametrize("fleet", [2], indirect=True)
 def test_a_failure_with_limit_keeps_the_good_run_on_all_nodes(fleet):
     fleet.playbook("apply", "--limit", "node2", **REFUSE).failed("default/web1")
     # A success on other hosts says nothing about this failure.
@@ -92,18 +72,15 @@ def test_a_failure_with_limit_keeps_the_good_run_on_all_nodes(fleet):
     assert_kept(fleet, "--limit", "node1")
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
-def test_an_interrupted_apply_keeps_the_good_run(fleet, number):
-    script = f'cd {fleet.folder}; touch waiting; timeout 60 sh -c "until [ -e end ]; do sleep 0.1; done"'
-    command = apply_command(nodenet_cluster_file=f"{{{{ lookup('pipe', '{script}') }}}}")
-    with subprocess.Popen(command, cwd=fleet.folder, stdin=subprocess.DEVNULL,
-                          preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as playbook:
-        try:
-            wait_until((fleet.folder / "waiting").exists, "apply reads the cluster")
-        finally:
-            playbook.send_signal(number)
-            (fleet.folder / "end").touch()
+def test_an_apply_that_is_interrupted_or_changes_nothing_keeps_the_good_run(fleet):
+    good = fleet.read(".nodenet/log.json")
+    for name in ("INT", "KILL"):
+        # The driver evaluates the variable in its main process.
+        assert fleet.playbook("apply", nodenet_cluster_file=f"{{{{ lookup('pipe', 'kill -{name} $PPID') }}}}").code
+        assert_kept(fleet)
+        fleet.write(".nodenet/log.json", good)
+    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
+    fleet.playbook("apply").ok()
     assert_kept(fleet)
 
 
@@ -111,21 +88,17 @@ FAIL = {"ansible.builtin.fail": None}
 ROLE = "metal.nodenet.node"
 
 
-@pytest.mark.play
-@pytest.mark.parametrize(("play", "variables"), [
-    pytest.param({"pre_tasks": [FAIL], "roles": [ROLE]}, {}, marks=pytest.mark.ci),
-    ({"pre_tasks": [FAIL], "roles": ["metal.nodenet.calico_nat"]}, {}),
-    ({"tasks": [{"ansible.builtin.include_role": {"name": ROLE}}]}, {"node_state": "gone"})],
-    ids=["node", "calico_nat", "arguments of an included role"])
-def test_a_play_that_fails_before_the_role_keeps_the_good_run_in_a_new_directory(fleet, play, variables):
-    shutil.rmtree(fleet.folder / ".nodenet")
-    fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, **play}])
-    fleet.run("site.yml", **variables).failed()
-    assert_kept(fleet)
-    assert not fleet.read(".nodenet/result.json")["complete"]
+def test_a_play_that_fails_before_the_role_keeps_the_good_run_in_a_new_directory(fleet):
+    for play, variables in (({"pre_tasks": [FAIL], "roles": [ROLE]}, {}),
+                            ({"pre_tasks": [FAIL], "roles": ["metal.nodenet.calico_nat"]}, {}),
+                            ({"tasks": [{"ansible.builtin.include_role": {"name": ROLE}}]}, {"node_state": "gone"})):
+        shutil.rmtree(fleet.folder / ".nodenet")
+        fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, **play}])
+        fleet.run("site.yml", **variables).failed()
+        assert_kept(fleet)
+        assert not fleet.read(".nodenet/result.json")["complete"], play
 
 
-@pytest.mark.play
 @pytest.mark.parametrize("action", ["include_role", "import_role"])
 def test_a_job_that_fails_before_it_has_loaded_the_role_keeps_the_good_run(fleet, action):
     fleet.write("cluster.json", cluster(["10.244.1.6"], services=2))
@@ -142,14 +115,6 @@ def test_a_job_that_fails_before_it_has_loaded_the_role_keeps_the_good_run(fleet
     assert "10.244.1.6" not in str(fleet.saves())
 
 
-@pytest.mark.play
-def test_a_command_without_changes_keeps_the_run_before_it(fleet):
-    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
-    fleet.playbook("apply").ok()
-    assert_kept(fleet)
-
-
-@pytest.mark.play
 def test_reviews_and_a_skipped_role_do_not_hide_the_last_write(fleet):
     result = fleet.read(".nodenet/result.json")
     fleet.playbook("apply", "--check", **REFUSE).failed("default/web1")

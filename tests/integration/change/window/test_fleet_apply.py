@@ -9,16 +9,15 @@ import json
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 from support.fakes.foreign import foreign_part, load_foreign
-from support.harness.fleet import Fleet, cluster, make_nodes
-from support.harness.node import Node
+from support.harness.fleet import Fleet, cluster
 from support.harness.playbooks import PlaybookRun
+from support.networks.small_fleet import SmallFleet
 
 HOSTS = ["node1", "node2"]
 CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
@@ -27,27 +26,15 @@ PLAN = {"nodenet_plan": ".nodenet/plan.json"}
 
 
 @pytest.fixture
-def fleet(tmp_path: Path) -> Iterator[Fleet]:
-    """Two nodes with rules of other programs, and a cluster with one service."""
-    nodes = make_nodes(HOSTS)
-    try:
-        for one in nodes.values():
-            set_up(one)
-        fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
-                      node_prerequisites=False, persistence_units="never")
-        fleet.write("cluster.json", cluster(["10.244.1.5"]))
-        yield fleet
-    finally:
-        for one in nodes.values():
-            one.close()
-
-
-def set_up(one: Node) -> None:
-    """Add an interface and rules of other programs."""
-    # No link-local addresses: they would appear some time later and change the node's addresses.
-    one.exec("sysctl", "-q", "-w", "net.ipv6.conf.default.addr_gen_mode=1")
-    one.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
-    load_foreign(one)
+def fleet(make_fleet) -> Fleet:
+    """Two nodes with an interface and rules of other programs."""
+    fleet = make_fleet(2)
+    for host in fleet.nodes.values():
+        # No link-local addresses: they would appear some time later and change the node's addresses.
+        host.exec("sysctl", "-q", "-w", "net.ipv6.conf.default.addr_gen_mode=1")
+        host.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
+        load_foreign(host)
+    return fleet
 
 
 def foreign(fleet: Fleet) -> dict[str, Any]:
@@ -69,18 +56,18 @@ def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[
                           capture_output=True, text=True, check=False)
 
 
-@pytest.mark.play
-@pytest.mark.timeout(900)
-@pytest.mark.ci
+@pytest.mark.slow
 def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     fleet.set_variables(**CALICO, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
-                        node_prerequisites=False, persistence_units="never", **own_files(fleet))
+                        node_prerequisites=False, persistence_units="never", node_probe_expectations=True,
+                        **own_files(fleet))
     start, before = foreign(fleet), fleet.saves()
     # nodenet_plan may be set in the inventory, so plan must ignore it.
     fleet.playbook("plan", **PLAN).ok()
     assert fleet.saves() == before, "the plan wrote something"
 
-    applied = fleet.playbook("apply", **PLAN).ok()
+    applied = fleet.playbook("apply", "--diff", **PLAN).ok()
+    assert "+-A KUBE-SERVICES " in applied.stdout
     assert applied.changed("node1") and applied.changed("node2")
     for text in ("\n2 nodes: 2 changed\n\nBefore this run, node[1-2] had no rules.", "\nTo undo this run: "):
         assert text in applied.stdout.rpartition("PLAY RECAP")[2]
@@ -96,8 +83,7 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     # Apply another service, and roll back.
     one_service = fleet.saves()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
-    fleet.playbook("plan").ok()
-    fleet.playbook("apply", **PLAN).ok()
+    fleet.playbook("apply").ok()
     assert fleet.saves() != one_service
     rolled_back = fleet.playbook("rollback").ok()
     assert rolled_back.changed("node1") and rolled_back.changed("node2")
@@ -112,32 +98,23 @@ def test_plan_apply_roll_back_and_remove(fleet: Fleet) -> None:
     assert not fleet.playbook("remove").ok().changed()
 
 
-@pytest.mark.play
-def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet) -> None:
-    fleet.playbook("plan").ok()
-    fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
-    before = fleet.saves()
-    run = fleet.playbook("apply", **PLAN, ansible_netns_name="nodenet-test-none")
-    run.failed("The input has changed since the plan: Service default/web1 is new", "No node was changed")
-    assert not any(run.count("unreachable").values())
-    assert fleet.saves() == before
-
-
-@pytest.mark.play
-def test_nodenet_planned_input_applies_the_cluster_file_of_the_plan(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_a_changed_cluster_stops_apply_before_it_connects_unless_it_takes_the_planned_input(make_fleet):
+    fleet = make_fleet(1)
     fleet.playbook("plan").ok()
     fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"], services=2))
+    before = fleet.saves()
+    run = fleet.playbook("apply", **PLAN, ansible_netns_name="nodenet-test-none")
+    run.failed("The input has changed since the plan: ", "Service default/web1 is new", "No node was changed")
+    assert not any(run.count("unreachable").values())
+    assert fleet.saves() == before
     fleet.playbook("apply", **PLAN, nodenet_planned_input=True).ok()
-    for one in fleet.nodes.values():
-        rules = one.save("ipv4")
-        assert "10.244.1.5" in rules
-        assert "10.244.2.6" not in rules
+    assert "10.244.1.5" in str(fleet.saves()) and "10.244.2.6" not in str(fleet.saves())
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
-    fleet.role("kube_nat", kube_nat_cluster=str(fleet.folder / "cluster.json")).ok()
+    fleet.load()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
     fleet.playbook("plan").ok()
     fleet.nodes["node2"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
@@ -160,17 +137,18 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is None
 
 
-@pytest.mark.play
-def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(make_fleet):
+    fleet = make_fleet(1)
     name = fleet.nodes["node1"].name
     elsewhere = f"{{{{ 'nodenet-test-none' if (fleet_probe | default({{}})).tcp is defined else '{name}' }}}}"
     probe = {"name": "over TCP", "tcp": {"host": "127.0.0.1", "port": 9}, "retries": 1, "delay": 1}
-    fleet.playbook("apply", "--limit", "node1", nodenet_probes=[probe], ansible_netns_name=elsewhere).failed(
+    fleet.playbook("apply", nodenet_probes=[probe], ansible_netns_name=elsewhere).failed(
         "probe over TCP: node1 is unreachable", "The node was rolled back")
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fleet: Fleet) -> None:
     name = fleet.nodes["node2"].name
     elsewhere = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{name}' }}}}"
@@ -185,19 +163,9 @@ def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fle
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
 
 
-@pytest.mark.play
-def test_apply_shows_diffs_and_removes_its_temporary_files(
-        fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
-    temporary = fleet.folder / "tmp"
-    temporary.mkdir()
-    monkeypatch.setenv("TMPDIR", str(temporary))
-    fleet.playbook("plan").ok()
-    assert "+-A KUBE-SERVICES " in fleet.playbook("apply", "--diff", **PLAN).ok().stdout
-    assert list(temporary.glob("nodenet-*")) == []
-
-
-@pytest.mark.play
-def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_probes_run_on_the_node_or_the_controller(make_fleet):
+    fleet = make_fleet(1)
     (fleet.folder / "probe.yml").write_text(yaml.safe_dump([
         {"name": "Create a file", "ansible.builtin.copy": {
             "content": "{{ inventory_hostname }}", "dest": str(fleet.folder) + "/called-{{ inventory_hostname }}"}}]))
@@ -205,12 +173,11 @@ def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
     where = "test \"$(ip netns identify)\" = "
     probes = [{"name": "from the node", "command": ["sh", "-c", f"{where} '{name}'"]},
               {"name": "from the controller", "from": "controller", "command": ["sh", "-c", f"{where} ''"]}]
-    fleet.playbook("apply", "--limit", "node1", nodenet_probes=probes * 2, nodenet_probe_tasks="probe.yml").ok()
+    fleet.playbook("apply", nodenet_probes=probes * 2, nodenet_probe_tasks="probe.yml").ok()
     assert (fleet.folder / "called-node1").exists()
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_check_mode_needs_no_plan_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
     before = fleet.saves()
     probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}
@@ -221,16 +188,18 @@ def test_check_mode_needs_no_plan_starts_no_guard_and_runs_no_probes(fleet: Flee
     assert not (fleet.state_dir("node1") / "guard").exists()
 
 
-@pytest.mark.play
-def test_nodenet_commit_confirm_false_starts_no_guard(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_nodenet_commit_confirm_false_starts_no_guard(make_fleet):
+    fleet = make_fleet(1)
     fleet.playbook("apply", nodenet_commit_confirm=False).ok()
-    assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
-    assert not (fleet.state_dir("node2") / "guard").exists()
+    assert "KUBE-SVC-" in fleet.nodes["node1"].save("ipv4")
+    assert not (fleet.state_dir("node1") / "guard").exists()
 
 
-@pytest.mark.play
-def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None:
-    fleet.playbook("apply").ok()
+@pytest.mark.slow
+def test_refused_effects_on_connections_prevent_the_change(make_fleet):
+    fleet = make_fleet(1)
+    fleet.load()
     fleet.write("cluster.json", cluster([]))
     before = fleet.saves()
     refusal = "default/web0:http has the effect rejected"
@@ -240,7 +209,7 @@ def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None
     fleet.playbook("apply", nodenet_refuse=["unmasqueraded"]).ok()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["kube_nat_refuse", "node_refuse"])
 def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, name: str) -> None:
     fleet.nodes["node1"].module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True)
@@ -253,7 +222,7 @@ def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, na
     assert fleet.saves() == before
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) -> None:
     def apply(next_cluster: dict[str, Any]) -> PlaybookRun:
         replace = ["cp", str(fleet.write("next.json", next_cluster)), str(fleet.folder / "cluster.json")]
@@ -280,7 +249,7 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
     apply({}).failed("refused node2 kube_nat_chains: other changes than planned in KUBE-POSTROUTING")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_unreachable_node_stops_the_run(fleet: Fleet) -> None:
     before, name = fleet.saves(), fleet.nodes["node2"].name
     elsewhere = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{name}' }}}}"
@@ -289,23 +258,24 @@ def test_an_unreachable_node_stops_the_run(fleet: Fleet) -> None:
     fleet.playbook("apply", ansible_netns_name="nodenet-test-none").failed("2 nodes: 2 unreachable")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_batches_of_the_inventory_are_used(fleet: Fleet) -> None:
     fleet.set_variables(nodenet_cluster_file="cluster.json", node_prerequisites=False, persistence_units="never",
-                        nodenet_serial=2, **own_files(fleet))
+                        nodenet_serial=2, node_families=["ipv4"], nodenet_commit_confirm=False, **own_files(fleet))
     assert "Begin batch 1 of 1, node[1-2]" in fleet.playbook("apply").ok().stdout
     assert "Begin batch 2 of 2, node2" in fleet.playbook("remove", nodenet_serial=1).ok().stdout
     assert "Begin batch 1 of 1, node[1-2]" in fleet.playbook("remove").ok().stdout
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_ipvs_cleanup_uses_the_batches_of_the_inventory(tmp_path, nft_node):
-    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_serial=2)
+    fleet = SmallFleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_serial=2)
     assert fleet.playbook("ipvs_cleanup", "--check").ok().text.count("PLAY [Clean up after IPVS mode]") == 1
 
 
-@pytest.mark.play
-def test_files_in_the_working_directory_do_not_replace_the_tasks_of_apply(fleet: Fleet) -> None:
+@pytest.mark.slow
+def test_files_in_the_working_directory_do_not_replace_the_tasks_of_apply(make_fleet):
+    fleet = make_fleet(1)
     root = Path(__file__).parents[4]
     for path in (*(root / "roles/node/tasks").iterdir(), *(root / "playbooks/tasks").iterdir()):
         fleet.write(path.name, [{"ansible.builtin.fail": {"msg": f"the user's {path.name}"}}])

@@ -10,10 +10,11 @@ import re
 import pytest
 from support.drivers.calico import remove_link_local_addresses
 from support.drivers.calico_agent import both_dataplanes, foreign_blocks, load_felix, recorded_objects
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
+from support.networks.small_fleet import SmallFleet
 from support.readers.calico_nftables import blocks
 
-pytestmark = [pytest.mark.play, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.slow
 PLAN = {"nodenet_plan": ".nodenet/plan.json"}
 FAILING = [{"name": "no", "command": ["false"], "retries": 0}]
 
@@ -21,9 +22,9 @@ FAILING = [{"name": "no", "command": ["false"], "retries": 0}]
 @pytest.fixture
 def fleet(nft_node, tmp_path):
     remove_link_local_addresses(nft_node)
-    return Fleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="cluster.json", node_name="node1",
-                 node_calico_nat=True, node_prerequisites=False, persistence_units="never",
-                 calico_nat_calico_version="3.32.1", calico_nat_service_loop_block_cidrs=["10.96.0.0/12"])
+    return SmallFleet(tmp_path, {"node1": nft_node}, nodenet_cluster_file="cluster.json", node_name="node1",
+                      node_calico_nat=True, node_prerequisites=False, persistence_units="never",
+                      calico_nat_calico_version="3.32.1", calico_nat_service_loop_block_cidrs=["10.96.0.0/12"])
 
 
 def test_the_plan_of_an_empty_node_knows_that_calico_follows_kube_proxy(fleet):

@@ -6,11 +6,12 @@
 from __future__ import annotations
 
 import pytest
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.node import node
+from support.networks.small_fleet import SmallFleet
 from support.samples.reports import junit_outcomes
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
@@ -19,8 +20,8 @@ def fleet(tmp_path):
     with node() as lost:
         pass
     with node() as empty:
-        created = Fleet(tmp_path, {"node1": empty, "node2": lost}, nodenet_cluster_file="cluster.json",
-                        node_calico_nat=False, node_name="{{ inventory_hostname }}")
+        created = SmallFleet(tmp_path, {"node1": empty, "node2": lost}, nodenet_cluster_file="cluster.json",
+                             node_calico_nat=False, node_name="{{ inventory_hostname }}")
         created.write("cluster.json", cluster(["10.244.1.5"]))
         yield created
 
@@ -33,7 +34,6 @@ def files(fleet):
     return {path.name for path in (fleet.folder / ".nodenet").iterdir() if path.is_file()} - {".gitignore"}
 
 
-@pytest.mark.ci
 def test_plan_fails_on_changes_only_if_asked_and_leaves_no_old_result(fleet):
     fleet.playbook("plan", "--limit=node1", nodenet_fail_on=["broken", "differs", "failed", "not compared"]).ok()
     assert outcomes(fleet, "plan") == {"node1": "passed"}

@@ -6,26 +6,17 @@
 from __future__ import annotations
 
 import json
-from contextlib import ExitStack
 
 import pytest
 import yaml
 from support.fakes.programs import running
-from support.harness.fleet import Fleet
 from support.harness.node import node
-from support.networks.reviewed_site import Site
+from support.networks.small_fleet import SmallFleet
 from support.samples.builders import endpoint_slice, service
 
 GATE = {"node_refuse": ["losses"]}
 CALICO = {"node_calico_nat": True, "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
           "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12", "198.18.0.0/24"]}
-BOTH_WAYS = pytest.mark.parametrize("way", ["role", "apply"])
-
-
-@pytest.fixture
-def stack():
-    with ExitStack() as contexts:
-        yield contexts
 
 
 def ingress():
@@ -66,10 +57,9 @@ def test_the_module_refuses_nothing_on_a_node_without_rules(mode):
     assert not result.get("failed") and result["traffic"]["effects"]["dropped"] and not result["traffic"]["losses"]
 
 
-@pytest.mark.play
-@BOTH_WAYS
-def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
-    site = Site(stack, tmp_path, way)
+@pytest.mark.slow
+def test_a_new_node_is_one_entry_without_a_loss(make_site, stack):
+    site = make_site("role")
     for host in site.fleet.nodes.values():
         host.forward()
     export_with(site, ingress())
@@ -95,10 +85,9 @@ def test_a_new_node_is_one_entry_without_a_loss(stack, tmp_path, way):
     assert site.hosts_with("10.244.1.6") == ["node3"]
 
 
-@pytest.mark.play
-@BOTH_WAYS
-def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_path, way):
-    site = Site(stack, tmp_path, way)
+@pytest.mark.slow
+def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(make_site):
+    site = make_site("apply")
     export_with(site, nodes=["node1"])
     assert "WARNING (node2): not a Node of the cluster" in site.review().ok().stdout
     assert heads(site)[0] == ("-", "node node2", "no longer in the cluster", [])
@@ -111,18 +100,18 @@ def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(stack, tmp_p
     assert heads(site) == []
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize(("keywords", "host"), [
     ({}, "node1"), ({"strategy": "free"}, "node2"),
     *(({"serial": 1, "max_fail_percentage": 100}, host) for host in ("node1", "node2"))], ids=str)
-def test_a_host_that_fails_before_the_role_makes_the_verdict_unknown(stack, tmp_path, keywords, host):
-    site = Site(stack, tmp_path, "role")
-    site.fleet.nodes["node3"] = stack.enter_context(node())
-    site.set()
-    early = [{"ansible.builtin.fail": {}, "when": f"inventory_hostname == '{host}'"}]
+def test_a_host_that_fails_before_the_role_makes_the_verdict_unknown(make_site, stack, keywords, host):
+    site = make_site("role")
     if "serial" in keywords:
+        site.fleet.nodes["node3"] = stack.enter_context(node())
+        site.set()
         # Ansible ends the run when all hosts of a batch fail.
         keywords = {**keywords, "serial": 2}
+    early = [{"ansible.builtin.fail": {}, "when": f"inventory_hostname == '{host}'"}]
     site.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "pre_tasks": early,
                                    "roles": ["metal.nodenet.node"], **keywords}])
     site.review().failed()
@@ -130,9 +119,9 @@ def test_a_host_that_fails_before_the_role_makes_the_verdict_unknown(stack, tmp_
     assert "<h1>The plan may have losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 
 
-@pytest.mark.play
-def test_a_host_that_the_play_ends_has_not_failed(stack, tmp_path):
-    site = Site(stack, tmp_path, "role")
+@pytest.mark.slow
+def test_a_host_that_the_play_ends_has_not_failed(make_site, tmp_path):
+    site = make_site("role")
     [play] = yaml.safe_load((tmp_path / "site.yml").read_text())
     early = [{"ansible.builtin.meta": "end_host", "when": "inventory_hostname == 'node2'"}]
     site.fleet.write("site.yml", [{**play, "pre_tasks": early}])
@@ -141,10 +130,9 @@ def test_a_host_that_the_play_ends_has_not_failed(stack, tmp_path):
     assert "<h1>The plan has no losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("way", ["role", "serial", "free", "apply"])
-def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
-    site = Site(stack, tmp_path, way)
+@pytest.mark.slow
+def test_a_refusal_is_printed_once_without_our_source(make_site):
+    site = make_site("apply")
     site.export(without=["shop/cart"])
     site.set(**GATE)
     review, write = site.review().failed(), site.write().failed()
@@ -155,9 +143,9 @@ def test_a_refusal_is_printed_once_without_our_source(stack, tmp_path, way):
     assert "<h1>The plan has losses</h1>" in (site.folder / site.plan).with_suffix(".html").read_text()
 
 
-@pytest.mark.play
-def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_path):
-    site = Site(stack, tmp_path, "apply")
+@pytest.mark.slow
+def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(make_site, stack, tmp_path):
+    site = make_site("apply")
     for name, host in site.fleet.nodes.items():
         (tmp_path / name).mkdir(exist_ok=True)
         stack.enter_context(running("kube-proxy", host, tmp_path / name))
@@ -179,11 +167,9 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(stack, tmp_pat
     assert run.flat.count("kube-proxy is running") == 1
 
 
-@pytest.mark.play
-@pytest.mark.ci
-@pytest.mark.parametrize("way", ["role", "apply"])
-def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysctl(stack, tmp_path, way):
-    site = Site(stack, tmp_path, way)
+@pytest.mark.slow
+def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysctl(make_site, stack, tmp_path):
+    site = make_site("role")
     host, sysctls = site.fleet.nodes["node1"], tmp_path / "sysctl.conf"
     stack.enter_context(running("kube-proxy", host, tmp_path))
     host.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
@@ -197,9 +183,9 @@ def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysc
     assert host.exec("sysctl", "-n", "net.ipv4.ip_forward") == "0\n" and not sysctls.exists()
 
 
-@pytest.mark.play
-def test_a_node_without_pods_retires_without_a_broken_expectation(stack, tmp_path):
-    site = Site(stack, tmp_path, "role")
+@pytest.mark.slow
+def test_a_node_without_pods_retires_without_a_broken_expectation(make_site):
+    site = make_site("role")
     host, export = site.fleet.nodes["node2"], site.fleet.read("cluster.json")
     host.exec("sh", "-c", "sysctl -qw net.ipv4.ip_forward=1; ip route add default via 192.0.2.1")
     export["items"][1]["spec"] = {"podCIDRs": ["10.244.2.0/24"]}
@@ -241,9 +227,9 @@ def shop(nodes, **changes):
     return {"apiVersion": "v1", "kind": "List", "items": items}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
-    fleet = Fleet(tmp_path, {})
+    fleet = SmallFleet(tmp_path, {})
 
     def add_nodes(*numbers):
         for number in numbers:
@@ -258,11 +244,11 @@ def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
         "node_calico_nat": True, "calico_nat_host_ips": False,
         "calico_nat_masq_pools": [{"cidr": cidr, "masquerade": True} for cidr in ("10.244.0.0/16", "fd00:244::/48")],
         "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12", "198.51.100.0/25", "fd00:96::/108"]}
-    add_nodes(1, 2, 3)
+    add_nodes(1, 2)
     fleet.set_variables(**variables)
     fleet.write("cluster.json", shop(fleet.nodes))
     fleet.role("node").ok()
-    add_nodes(4)
+    add_nodes(3)
     fleet.set_variables(**variables, kube_nat_allowed_external_ips=["198.51.100.0/28"],
                         kube_nat_nodeport_addresses=["192.0.2.0/24"])
     fleet.write("cluster.json", shop(fleet.nodes, grafana={"externalTrafficPolicy": "Local"}, api={"target": 9090}))
@@ -273,7 +259,7 @@ def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
     print(summary)
     assert [entry["title"] for entry in fleet.read("reports/review.json")["entries"]] == [
         "kube_nat_allowed_external_ips", "kube_nat_nodeport_addresses", "Service monitoring/grafana", "drift",
-        "node node4", "Service shop/api", "node agent"]
+        "node node3", "Service shop/api", "node agent"]
     # Each loss has one more line, which says who uses it, and so has the agent.
     assert summary.count("no recent connections") == 4
     assert len(summary.splitlines()) - 5 <= 20

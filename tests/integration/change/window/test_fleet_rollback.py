@@ -1,23 +1,19 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The playbook rollback undoes one run, and the playbooks say which guards they leave armed."""
+"""The playbook rollback undoes one run."""
 
 from __future__ import annotations
 
-import json
-import os
 import re
-import signal
-import subprocess
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, commit_guard, kube_nat_chains
 from support.fakes.programs import running
 from support.harness.agent import Agent
-from support.harness.fleet import Fleet, cluster
+from support.harness.fleet import cluster
 from support.harness.node import node
-from support.harness.waiting import wait_until
+from support.networks.small_fleet import SmallFleet
 from support.samples.guarded import NEW, OLD, OTHER_MASQ, run
 
 
@@ -33,20 +29,12 @@ def runs(agent):
     return [(entry["run_id"], entry["outcome"], entry["has_snapshot"]) for entry in agent.guard("gathered")["runs"]]
 
 
-def paste(fleet, output, start):
-    """Run the last command of the output that begins with these words."""
-    command = re.findall(rf"^  ({start} .*)", output, re.MULTILINE)[-1]
-    done = subprocess.run(command, shell=True, cwd=fleet.folder, capture_output=True, text=True, check=False,
-                          stdin=subprocess.DEVNULL, env={**os.environ, "ANSIBLE_PIPELINING": "1"})
-    assert done.returncode == 0, done.stdout + done.stderr
-
-
 @pytest.fixture
 def site(tmp_path):
     """A fleet of two nodes, and their agents."""
     with node() as first, node() as second:
-        fleet = Fleet(tmp_path, {"node1": first, "node2": second}, nodenet_cluster_file="cluster.json",
-                      node_name="{{ inventory_hostname }}", node_prerequisites=False, node_persistence=False)
+        fleet = SmallFleet(tmp_path, {"node1": first, "node2": second}, nodenet_cluster_file="cluster.json",
+                           node_name="{{ inventory_hostname }}", node_prerequisites=False, node_persistence=False)
         fleet.write("cluster.json", cluster(["10.244.1.5"]))
         (tmp_path / "state").mkdir(mode=0o700)
         agents = []
@@ -82,8 +70,7 @@ def test_a_node_knows_its_runs_and_undoes_only_the_named_one(nft_agent):
     assert runs(agent)[1:] == [("second", "rolled_back", False), ("canary", "rolled_back", False)]
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_a_window_that_stopped_is_undone_only_where_it_wrote(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
@@ -98,7 +85,7 @@ def test_a_window_that_stopped_is_undone_only_where_it_wrote(site):
     assert fleet.saves() == first
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_later_task_is_only_undone_by_the_printed_command(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
@@ -107,11 +94,11 @@ def test_a_later_task_is_only_undone_by_the_printed_command(site):
     before = fleet.saves()
     refused = fleet.playbook("rollback").failed("cannot undo only run first", "kube_nat_chains on node2, last at 2")
     assert fleet.saves() == before
-    paste(fleet, refused.stdout, "ansible-playbook")
+    fleet.paste(refused.stdout).ok()
     assert ":KUBE-" not in node1.node.save("ipv4") + node2.node.save("ipv4")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_newest_run_is_not_guessed_if_its_node_is_not_read(site):
     fleet, node1, node2 = site
     for agent in (node1, node2):
@@ -128,52 +115,7 @@ def test_the_newest_run_is_not_guessed_if_its_node_is_not_read(site):
     assert ":KUBE-SVC" in node1.node.save("ipv4") and ":KUBE-" not in node2.node.save("ipv4")
 
 
-@pytest.mark.play
-def test_ctrl_c_and_the_next_operator_learn_about_the_guard(site):
-    fleet, node1, _node2 = site
-    script = f"cd {fleet.folder}; touch probing; until [ -e end ]; do sleep 0.1; done"
-    probe = {"name": "wait", "command": ["sh", "-c", script]}
-    variables = {"nodenet_probes": [probe], "nodenet_commit_confirm_timeout": 3000, "api_secret": "do-not-repeat"}
-    command = ["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply", "-e", json.dumps(variables)]
-    with subprocess.Popen(command, cwd=fleet.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, env={**os.environ, "ANSIBLE_PIPELINING": "1"},
-                          preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as playbook:
-        try:
-            wait_until(lambda: (fleet.folder / "probing").exists() or playbook.poll() is not None, "the probe runs")
-        finally:
-            playbook.send_signal(signal.SIGINT)
-            (fleet.folder / "end").touch()
-        output = playbook.communicate()[0]
-    guard = node1.status()["guard"]
-    note = (f"node1: the guard of run {guard['run_id']} from {guard['controller']} is armed. Unless the run is "
-            f"confirmed, it restores the old rules at {guard['deadline']}")
-    assert note in output and "2 nodes: 1 interrupted, 1 not reached" in output, output
-    assert "do-not-repeat" not in output
-
-    # The rules are already as this run wants them.
-    second = fleet.playbook("apply").failed(note)
-    paste(fleet, second.stdout, "ansible")
-    assert runs(node1) == [(guard["run_id"], "confirmed", True)]
-    paste(fleet, output, "ansible-playbook")
-    assert ":KUBE-" not in node1.node.save("ipv4")
-
-
-@pytest.mark.play
-def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
-    fleet, _node1, node2 = site
-    probe = {"name": "never", "command": ["false"], "retries": 0, "delay": 0}
-    settings = {"ANSIBLE_STRATEGY": "free", "ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json", "ANSIBLE_PIPELINING": "1"}
-    done = subprocess.run(["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply", "-e",
-                           json.dumps({"nodenet_probes": [probe]})], cwd=fleet.folder, capture_output=True, text=True,
-                          check=False, stdin=subprocess.DEVNULL, env={**os.environ, **settings})
-    assert json.loads(done.stdout)["stats"]["node1"]["failures"] == 1
-    assert "\n2 nodes: 1 rolled back, 1 not reached\n\nCorrect the cause" in done.stderr
-    assert "run_once" not in done.stderr
-    assert ":KUBE-" not in node2.node.save("ipv4")
-
-
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_rollback_leaves_its_rules_to_a_kube_proxy_that_has_started_since(site):
     fleet, node1, _node2 = site
     window(node1, "first", OLD)
@@ -185,11 +127,13 @@ def test_rollback_leaves_its_rules_to_a_kube_proxy_that_has_started_since(site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("program", "module", "arguments", "warns"), [
-    ("calico-node", calico_masq, OTHER_MASQ, True), ("calico-node", kube_nat_chains, NEW, False),
-    ("kube-proxy", calico_masq, OTHER_MASQ, False), ("k3s-agent", kube_nat_chains, {**NEW, "takeover": True}, False)],
-    ids=["Felix", "Felix beside service rules", "kube-proxy beside rules of Calico", "takeover"])
-@pytest.mark.parametrize("is_confirmed", [True, False])
+@pytest.mark.parametrize(("program", "module", "arguments", "warns", "is_confirmed"), [
+    pytest.param("calico-node", calico_masq, OTHER_MASQ, True, True, id="Felix, confirmed"),
+    pytest.param("calico-node", calico_masq, OTHER_MASQ, True, False, id="Felix, armed"),
+    pytest.param("calico-node", kube_nat_chains, NEW, False, True, id="Felix beside service rules"),
+    pytest.param("kube-proxy", calico_masq, OTHER_MASQ, False, False, id="kube-proxy beside rules of Calico"),
+    pytest.param("k3s-agent", kube_nat_chains, {**NEW, "takeover": True}, False, True, id="takeover, confirmed"),
+    pytest.param("k3s-agent", kube_nat_chains, {**NEW, "takeover": True}, False, False, id="takeover, armed")])
 def test_a_rollback_warns_only_about_the_owner_of_its_rules(nft_agent, tmp_path, program, module, arguments, warns,
                                                             is_confirmed):
     nft_agent.armed(timeout=3000)

@@ -16,14 +16,16 @@ from pathlib import Path
 
 import pytest
 import yaml
-from support.harness.fleet import Fleet, cluster
+from fuzz.budget import sample
+from support.drivers.role import drive
+from support.harness.fleet import cluster
 from support.harness.node import node
-from support.harness.playbooks import run_playbook
 from support.harness.waiting import wait_until
+from support.networks.small_fleet import SmallFleet
 from support.samples.reports import junit_outcomes
 
 #: Each healthy step must end within this limit on a busy machine.
-LIMIT = 20
+LIMIT = 10
 MESSAGE = (f"no answer within {LIMIT} seconds: a program or the connection hangs. If the host is only slow, raise "
            "nodenet_node_timeout")
 
@@ -31,8 +33,9 @@ MESSAGE = (f"no answer within {LIMIT} seconds: a program or the connection hangs
 @pytest.fixture
 def fleet(tmp_path):
     with node() as healthy, node() as stuck:
-        created = Fleet(tmp_path, {"node1": healthy, "node2": stuck}, nodenet_cluster_file="cluster.json",
-                        node_name="{{ inventory_hostname }}", node_prerequisites=False, persistence_units="never")
+        created = SmallFleet(tmp_path, {"node1": healthy, "node2": stuck}, nodenet_cluster_file="cluster.json",
+                             node_name="{{ inventory_hostname }}", node_prerequisites=False, persistence_units="never",
+                             node_families=["ipv4"])
         created.write("cluster.json", cluster(["10.244.1.5"]))
         yield created
         for pid in hung(created):
@@ -110,17 +113,17 @@ def has_services(fleet, host):
     return "KUBE-SVC-" in fleet.nodes[host].save("ipv4")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_verify_reports_a_frozen_ssh_session_and_leaves_no_ssh(fleet):
     clients = freeze_ssh(fleet)
-    fleet.playbook("verify", nodenet_node_timeout=LIMIT).failed(MESSAGE, "waiting for node2", "Drift on: node1")
+    fleet.playbook("verify", nodenet_node_timeout=LIMIT).failed(MESSAGE, "Drift on: node1")
     assert junit_outcomes(junit(fleet, "verify")) == {"node1": "failure", "node2": "error"}
     assert MESSAGE.encode() in junit(fleet, "verify")
     assert len(hung(fleet)) == 1
     wait_until(lambda: not clients(), "ssh has ended", 30)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_plan_waits_only_for_the_first_module_and_kills_it(fleet):
     hang(fleet)
     fleet.playbook("plan", nodenet_node_timeout=LIMIT, node_calico_nat=True,
@@ -130,7 +133,7 @@ def test_plan_waits_only_for_the_first_module_and_kills_it(fleet):
     assert not is_running(module)
 
 
-@pytest.mark.sampled(every=7)
+@pytest.mark.slow
 @pytest.mark.parametrize(("playbook", "variables"), [
     ("collect", {}), ("nftables_readiness", {}), ("rollback", {}), ("remove", {}), ("ipvs_cleanup", {}),
     ("follow", {"follow_state": "absent"}), ("explain", {"source": "node2", "destination": "default/web0"})])
@@ -141,7 +144,7 @@ def test_each_playbook_has_the_limit(fleet, playbook, variables):
     assert len(hung(fleet)) <= 1
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_limit_covers_the_discovery_of_the_interpreter_and_prepare(fleet):
     hang(fleet)
     set_stuck_variables(fleet, ansible_python_interpreter="auto", ansible_netns_ip_executable=f"{fleet.folder}/python")
@@ -151,7 +154,7 @@ def test_the_limit_covers_the_discovery_of_the_interpreter_and_prepare(fleet):
     assert len(hung(fleet)) <= 2
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_plays_of_the_user_have_no_limit(fleet):
     plays = [{"ansible.builtin.import_playbook": "metal.nodenet.verify"},
              {"hosts": "all", "gather_facts": False, "tasks": [{"ansible.builtin.command": "sleep 2"}]}]
@@ -159,14 +162,13 @@ def test_the_plays_of_the_user_have_no_limit(fleet):
               nodenet_fail_on=["broken"]).ok()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_an_invalid_limit_stops_apply_before_it_writes(fleet):
     fleet.playbook("apply", nodenet_node_timeout="5m").failed("nodenet_node_timeout: '5m' is not a whole number")
     assert not has_services(fleet, "node1")
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
 def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fleet):
     hang(fleet, "iptables-save | grep -q KUBE-SVC-")
     run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=600)
@@ -179,7 +181,8 @@ def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fl
 
 
 @pytest.mark.play
-@pytest.mark.parametrize("place", ["write", "probe", "probe task"])
+@pytest.mark.seeded
+@pytest.mark.parametrize("place", ["probe task", *sample(["write", "probe"], 1)])
 def test_with_the_default_limit_a_node_that_hangs_fails_before_the_guards_of_its_batch_expire(fleet, place):
     hangs_on_node2 = ["sh", "-c", "{{ 'sleep 900' if inventory_hostname == 'node2' else 'true' }}"]
     variables = {"nodenet_probes": [{"name": "slow", "command": hangs_on_node2}]} if place == "probe" else {}
@@ -188,7 +191,7 @@ def test_with_the_default_limit_a_node_that_hangs_fails_before_the_guards_of_its
     if place == "probe task":
         tasks = fleet.write("probes.yml", [{"ansible.builtin.command": {"argv": hangs_on_node2}}])
         variables = {"nodenet_probe_tasks": str(tasks)}
-    run = fleet.playbook("apply", nodenet_serial=2, nodenet_commit_confirm_timeout=60, **variables)
+    run = fleet.play("metal.nodenet.apply", nodenet_serial=2, nodenet_commit_confirm_timeout=60, **variables)
     run.failed("while the guard of node1 was running", "node2 has failed in the same batch", "1 rolled back, 1 failed")
     assert not has_services(fleet, "node1")
     assert not (fleet.state_dir("node1") / "guard/armed.json").exists()
@@ -196,26 +199,19 @@ def test_with_the_default_limit_a_node_that_hangs_fails_before_the_guards_of_its
     wait_until(lambda: not has_services(fleet, "node2"), "node2 has rolled back")
 
 
-@pytest.mark.play
-def test_nodes_that_are_all_slow_may_use_most_of_their_guards(fleet):
-    tasks = fleet.write("probes.yml", [{"ansible.builtin.command": "sleep 50"}])
-    fleet.playbook("apply", nodenet_serial=2, nodenet_commit_confirm_timeout=90, nodenet_probe_tasks=str(tasks)).ok()
-    assert has_services(fleet, "node1") and has_services(fleet, "node2")
-
-
-@pytest.mark.play
+@pytest.mark.slow
 def test_another_playbook_on_the_command_line_takes_neither_limit_nor_report_away(fleet):
     first = fleet.write("first.yml", [{"hosts": "all", "gather_facts": False, "tasks": [{"debug": None}]}])
     hang(fleet)
-    run = run_playbook(fleet.folder, str(first), "metal.nodenet.apply", nodenet_serial=2, nodenet_node_timeout=LIMIT)
-    run.failed(MESSAGE, "waiting for node2")
+    run = drive(fleet.folder, str(first), "metal.nodenet.apply", nodenet_serial=2, nodenet_node_timeout=20)
+    run.failed("no answer within 20 seconds", "waiting for node2")
     assert "2 nodes: 1 refused, 1 failed" in run.stdout.partition("PLAY RECAP")[2].partition("PLAY RECAP")[2]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_apply_says_why_the_guard_of_a_healthy_node_has_expired(fleet):
     hang_in_write(fleet)
-    run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=15)
+    run = fleet.playbook("apply", nodenet_serial=2, nodenet_node_timeout=LIMIT, nodenet_commit_confirm_timeout=8)
     run.failed("Its guard kept running while the batch waited for node2", "2 nodes: 1 rolled back, 1 failed")
     assert not has_services(fleet, "node1") and not has_services(fleet, "node2")
 

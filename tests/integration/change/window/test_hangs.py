@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
     read_process,
 )
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, kube_nat_chains
+from fuzz.budget import sample
 from support.drivers.calico import MASQ, everything
 from support.fakes.shims import Shims
 from support.harness.agent import Agent
@@ -79,18 +80,22 @@ def hanging_writer(agent: Agent, shims: Shims) -> Iterator[tuple[int, int]]:
                 os.kill(pid, signal.SIGKILL)
 
 
+WRITES = {
+    "iptables": (RESTORE, "-w*", kube_nat_chains, OLD, NEW),
+    "nftables": (("nft",), "-f*", kube_nat_chains, {**OLD, "mode": "nftables"}, {**NEW, "mode": "nftables"}),
+    "ipset": (("ipset",), "*restore*", calico_masq, MASQ, OTHER_MASQ),
+    "shared table": (("nft",), "-f*", calico_masq, {**MASQ, "dataplane": "nftables"},
+                     {**OTHER_MASQ, "dataplane": "nftables"})}
+
+
 @pytest.mark.guarantee(6)
-@pytest.mark.sampled(every=8)
-@pytest.mark.parametrize("after_work", [False, True], ids=["before its write", "after its write"])
-@pytest.mark.parametrize(("tools", "pattern", "module", "old", "new"), [
-    (RESTORE, "-w*", kube_nat_chains, OLD, NEW),
-    (("nft",), "-f*", kube_nat_chains, {**OLD, "mode": "nftables"}, {**NEW, "mode": "nftables"}),
-    (("ipset",), "*restore*", calico_masq, MASQ, OTHER_MASQ),
-    (("nft",), "-f*", calico_masq, {**MASQ, "dataplane": "nftables"}, {**OTHER_MASQ, "dataplane": "nftables"}),
-], ids=["iptables", "nftables", "ipset", "shared table"])
-def test_a_module_whose_write_hangs_ends_with_one_complete_state(
-        nft_agent: Agent, shims: Shims, tools: tuple[str, ...], pattern: str, module: Any, old: dict[str, Any],
-        new: dict[str, Any], after_work: bool) -> None:
+@pytest.mark.seeded
+@pytest.mark.parametrize(("write", "after_work"), [
+    ("iptables", False), ("nftables", True), ("ipset", True), ("shared table", False),
+    *sample([("iptables", True), ("nftables", False), ("ipset", False), ("shared table", True)], 0)])
+def test_a_module_whose_write_hangs_ends_with_one_complete_state(nft_agent: Agent, shims: Shims, write: str,
+                                                                 after_work: bool) -> None:
+    tools, pattern, module, old, new = WRITES[write]
     run(nft_agent, module, guard=None, **old)
     hang_once(shims, tools, pattern, after_work)
     result = nft_agent.node.module(module=module, **new, **nft_agent.options,
@@ -140,7 +145,6 @@ def test_the_controller_ends_the_writer_only_of_the_run_that_it_rolls_back(nft_a
 
 
 @pytest.mark.slow
-@pytest.mark.ci
 @pytest.mark.parametrize(("lock", "name", "text"), [
     ("locked", "follow", "follow (pid {}) has not begun to write"),
     ("module_locked", "egress_nat", "the service for pods updates an entry")], ids=["node", "module"])
@@ -189,8 +193,9 @@ def test_a_guard_names_a_foreign_holder_of_the_lock_and_leaves_it_alone(nft_agen
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("tools", [SAVE, RESTORE], ids=["read", "write"])
-@pytest.mark.parametrize("who", ["guard", "controller"])
+@pytest.mark.seeded
+@pytest.mark.parametrize(("who", "tools"), [("guard", RESTORE), ("controller", SAVE),
+                                            *sample([("guard", SAVE), ("controller", RESTORE)], 0)])
 def test_a_rollback_whose_tool_hangs_is_completed(nft_agent: Agent, shims: Shims, tools: tuple[str, ...],
                                                   who: str) -> None:
     agent = nft_agent

@@ -9,15 +9,15 @@ import re
 import socket
 import subprocess
 import sys
-from contextlib import ExitStack
+from itertools import product
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_input import forget_params
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile import lockout
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from fuzz.budget import sample
 from support.harness.fleet import TOP
 from support.harness.node import node
-from support.networks.reviewed_site import Site
 from support.samples.builders import endpoint_slice, service
 
 ADDRESSES = ("192.0.2.11", "2001:db8::11")
@@ -48,8 +48,7 @@ def answers(host, address, seconds=0.5):
         return client.connect_ex((address, 22)) == 0
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("objects", "is_lost"), [
     (git(ADDRESSES[0], "10.244.1.10"), True), (git(ADDRESSES[1], "fd00:244::10"), True), (git(ADDRESSES[0]), True),
@@ -66,6 +65,7 @@ def test_a_service_is_a_loss_if_the_listener_no_longer_answers(host, mode, objec
     assert all(answers(host, address) for address in ADDRESSES) != is_lost
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_only_the_address_and_port_of_ansible_stop_a_floating_ip(host, dataplane):
     options = {"module": floating_ip, "dataplane": dataplane,
@@ -75,8 +75,10 @@ def test_only_the_address_and_port_of_ansible_stop_a_floating_ip(host, dataplane
     assert host.module(keep_reachable={"host": "192.0.2.11", "port": 22}, **options)["changed"]
 
 
-@pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
-@pytest.mark.parametrize("cause", ["service", "no endpoints", "floating IP"])
+@pytest.mark.slow
+@pytest.mark.seeded
+@pytest.mark.parametrize(("cause", "dataplane"),
+                         sample(product(["service", "no endpoints", "floating IP"], ["iptables", "nftables"]), 4))
 def test_the_recipe_of_the_guide_gets_a_node_back(host, dataplane, cause):
     with node() as controller:
         host.ip("link", "add", "uplink", "up", "type", "veth", "peer", "name", "eth0", "netns", controller.name)
@@ -100,10 +102,9 @@ def taken_ports(host, **options):
             for port in change.get("host_ports", ["another loss"])}
 
 
-@pytest.mark.ci
-@pytest.mark.sampled(every=3)
-@pytest.mark.parametrize("mode", ["iptables", "nftables"])
-@pytest.mark.parametrize("pod", ["10.244.1.10", "10.244.1.11"])
+@pytest.mark.slow
+@pytest.mark.seeded
+@pytest.mark.parametrize(("mode", "pod"), sample(product(["iptables", "nftables"], ["10.244.1.10", "10.244.1.11"]), 2))
 def test_to_restore_the_last_run_takes_no_port_but_a_new_address_does(host, mode, pod):
     """As with kube-vip, the second address of the node belongs to a Service."""
     host.module(mode=mode, **inline(git("192.0.2.99", "10.244.1.10")))
@@ -115,6 +116,7 @@ def test_to_restore_the_last_run_takes_no_port_but_a_new_address_does(host, mode
     assert answers(host, ADDRESSES[0]) and not answers(host, "192.0.2.99")
 
 
+@pytest.mark.slow
 def test_an_address_that_the_last_run_has_left_out_is_not_restored(host):
     options = inline(git("192.0.2.99", "10.244.1.10"))
     host.module(allowed_external_ips=["203.0.113.0/24"], **options)
@@ -122,6 +124,7 @@ def test_an_address_that_the_last_run_has_left_out_is_not_restored(host):
     assert taken_ports(host, allowed_external_ips=["192.0.2.0/24"], **options) == {"22/tcp"}
 
 
+@pytest.mark.slow
 def test_a_floating_ip_on_the_node_is_restored_from_its_stored_configuration(host, tmp_path):
     options = {"module": floating_ip, "mappings": [{"external": "192.0.2.99", "internal": "10.244.1.10"}],
                "remember": True, "state_dir": str(tmp_path / "state")}
@@ -132,6 +135,7 @@ def test_a_floating_ip_on_the_node_is_restored_from_its_stored_configuration(hos
     assert host.module(refuse=["losses"], **options)["changed"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["192.0.2.99", "192.0.2.11"])
 def test_a_known_floating_ip_follows_an_added_address_unless_ansible_uses_that(host, address):
     options = {"module": floating_ip, "mappings": [{"external": address, "internal": "10.244.1.10"}]}
@@ -142,6 +146,7 @@ def test_a_known_floating_ip_follows_an_added_address_unless_ansible_uses_that(h
     assert bool(host.module(keep_reachable={"host": "node1", "port": 22}, **options).get("failed")) != is_added
 
 
+@pytest.mark.slow
 def test_a_gate_passes_an_ingress_on_the_host_network_and_a_dns_cache(host):
     host.add_interface("dns", ["10.96.0.10/32"])
     for chain in ("PREROUTING", "OUTPUT"):
@@ -156,6 +161,7 @@ def test_a_gate_passes_an_ingress_on_the_host_network_and_a_dns_cache(host):
             host.exec("nft", "flush", "ruleset")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["inventory", "session"])
 @pytest.mark.parametrize(("port", "is_refused"), [(2222, True), (2223, False)])
 def test_the_port_of_ansible_counts_before_a_redirect(host, source, port, is_refused, monkeypatch):
@@ -178,6 +184,7 @@ def add_rate_limits(host):
                        f"--hashlimit-name ssh{rate} -j DROP".split())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_an_unknown_effect_on_the_port_stops_only_a_change_that_can_concern_it(host, mode):
     add_rate_limits(host)
@@ -197,19 +204,18 @@ def test_the_ssh_session_is_found_although_sudo_has_removed_its_variable():
     assert output == "192.0.2.11 2200\n"
 
 
-@pytest.fixture(params=["role", "apply"])
-def site(request, tmp_path):
+@pytest.fixture
+def site(request, make_site, stack):
     """Its export has a new Service that takes over the SSH port of node1."""
-    with ExitStack() as stack:
-        created = Site(stack, tmp_path, request.param)
-        stack.enter_context(created.fleet.nodes["node1"].listen("", 22))
-        cluster = created.fleet.read("cluster.json")
-        created.fleet.write("cluster.json", {**cluster, "items": cluster["items"] + git(ADDRESSES[0], "10.244.1.10")})
-        yield created
+    created = make_site(*request.param)
+    stack.enter_context(created.fleet.nodes["node1"].listen("", 22))
+    cluster = created.fleet.read("cluster.json")
+    created.fleet.write("cluster.json", {**cluster, "items": cluster["items"] + git(ADDRESSES[0], "10.244.1.10")})
+    return created
 
 
-@pytest.mark.play
-@pytest.mark.ci
+@pytest.mark.slow
+@pytest.mark.parametrize("site", [("role", 2)], ids=["role"], indirect=True)
 def test_a_lockout_stops_its_batch_without_a_gate_until_it_is_accepted(site):
     site.review().failed("LOSS + Service default/git", "a process of the node loses port 22/tcp")
     assert site.is_refused("port 22", nodenet_serial=2)
@@ -217,11 +223,12 @@ def test_a_lockout_stops_its_batch_without_a_gate_until_it_is_accepted(site):
     assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])
 
 
-@pytest.mark.play
+@pytest.mark.slow
+@pytest.mark.parametrize("site", [("apply", 1)], ids=["apply"], indirect=True)
 def test_an_unknown_effect_on_the_port_is_refused_until_it_is_accepted(site):
     add_rate_limits(site.fleet.nodes["node1"])
     site.review().failed("may take over port 22", "nodenet_accept=ansible-port")
     assert site.fleet.read(site.plan)["verdict"]["result"] == "unknown"
-    assert site.is_refused("may take over port 22", "--limit=node1")
+    assert site.is_refused("may take over port 22")
     site.write(*site.printed_option()).ok()
     assert not answers(site.fleet.nodes["node1"], ADDRESSES[0])

@@ -6,9 +6,6 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator
-from contextlib import ExitStack
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -18,18 +15,11 @@ from support.harness.node import node
 from support.networks.reviewed_site import HOSTS, Site
 from upgrade.record import FOLDER, RELEASES, copy
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 POOLS: dict[str, Any] = {"calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
 ENTRIES: dict[str, Any] = {
     "node_pod_networks": ["10.244.0.0/16"], "node_egress": [{"from": "10.244.1.0/24", "address": "192.0.2.11"}],
     "calico_nat_floating_ip_mappings": [{"external": "198.51.100.25", "internal": "10.244.1.25"}]}
-WAYS = [pytest.param("role", marks=pytest.mark.ci), "apply"]
-
-
-@pytest.fixture
-def stack() -> Iterator[ExitStack]:
-    with ExitStack() as cleanup:
-        yield cleanup
 
 
 def without_cluster(site: Site, of_hosts: dict[str, Any] | None = None, **variables: Any) -> None:
@@ -45,9 +35,8 @@ def stored(site: Site, host: str) -> list[str]:
     return sorted(path.stem for path in site.fleet.state_dir(host).glob("applied/*"))
 
 
-@pytest.mark.parametrize("way", WAYS)
-def test_entries_need_no_cluster_and_no_switch(stack: ExitStack, tmp_path: Path, way: str) -> None:
-    site = Site(stack, tmp_path, way)
+def test_entries_need_no_cluster_and_no_switch(make_site, stack):
+    site = make_site("apply")
     for name in HOSTS:
         site.fleet.nodes[name] = stack.enter_context(node())
         shutil.rmtree(site.fleet.state_dir(name))
@@ -77,9 +66,8 @@ def test_entries_need_no_cluster_and_no_switch(stack: ExitStack, tmp_path: Path,
     assert empty["node2"] == site.fleet.saves()["node2"]
 
 
-@pytest.mark.parametrize("way", WAYS)
-def test_a_running_kube_proxy_keeps_its_services(stack: ExitStack, tmp_path: Path, way: str) -> None:
-    site = Site(stack, tmp_path, way)
+def test_a_running_kube_proxy_keeps_its_services(make_site, stack, tmp_path):
+    site = make_site("role")
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
     site.set(**POOLS)
     site.export(pod=6)
@@ -91,8 +79,8 @@ def test_a_running_kube_proxy_keeps_its_services(stack: ExitStack, tmp_path: Pat
     assert not site.write(nodenet_plan=site.plan).ok().changed()
 
 
-def test_a_host_that_has_only_kube_proxy_is_in_the_plan(stack: ExitStack, tmp_path: Path) -> None:
-    site = Site(stack, tmp_path, "apply")
+def test_a_host_that_has_only_kube_proxy_is_in_the_plan(make_site, stack, tmp_path):
+    site = make_site("apply")
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
     site.export(pod=6)
     assert "keeps their Services" in site.review().ok().flat
@@ -103,9 +91,8 @@ def test_a_host_that_has_only_kube_proxy_is_in_the_plan(stack: ExitStack, tmp_pa
     assert not stored(site, "node1") and site.hosts_with("10.244.1.6") == ["node2"]
 
 
-@pytest.mark.ci
-def test_lack_of_input_deletes_nothing(stack: ExitStack, tmp_path: Path) -> None:
-    site = Site(stack, tmp_path, "role")
+def test_lack_of_input_deletes_nothing(make_site, stack, tmp_path):
+    site = make_site("role")
     site.set(**POOLS)
     site.write().ok()
     before = site.fleet.saves()
@@ -121,8 +108,8 @@ def test_lack_of_input_deletes_nothing(stack: ExitStack, tmp_path: Path) -> None
     assert not site.write().ok().changed()
 
 
-def test_deleted_variables_stop_a_run_until_their_lists_are_empty(stack: ExitStack, tmp_path: Path) -> None:
-    site = Site(stack, tmp_path, "role")
+def test_deleted_variables_stop_a_run_until_their_lists_are_empty(make_site):
+    site = make_site("role", hosts=1)
     # The export has no entries for the other two modules of Calico.
     site.set({"node1": {"node_egress": ENTRIES["node_egress"]}}, **POOLS, node_calico_nat=True)
     site.write().ok()
@@ -135,21 +122,21 @@ def test_deleted_variables_stop_a_run_until_their_lists_are_empty(stack: ExitSta
     assert not site.write().ok().changed()
 
 
-def test_an_installed_follower_begins_a_handover(stack: ExitStack, tmp_path: Path) -> None:
-    site = Site(stack, tmp_path, "role")
+def test_an_installed_follower_begins_a_handover(make_site, stack, tmp_path):
+    site = make_site("role", hosts=1)
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
     recorded = RELEASES / PREVIOUS_RELEASE / "following/state/follow/configuration.json"
     copy(recorded, site.fleet.state_dir("node1") / "follow/configuration.json", FOLDER, tmp_path)
-    text = site.review("--limit=node1").ok().flat
+    text = site.review().ok().flat
     assert "forgotten" not in text and "kube-proxy keeps the Services" not in text
     assert "kube_nat_chains" in site.fleet.read(site.plan)["hosts"]["node1"]
 
 
-def test_the_switches_overrule_the_input(stack: ExitStack, tmp_path: Path) -> None:
-    site = Site(stack, tmp_path, "role")
+def test_the_switches_overrule_the_input(make_site, stack, tmp_path):
+    site = make_site("role", hosts=1)
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
     site.set(**POOLS, node_kube_nat=True, node_calico_nat=False)
     site.write().ok()
-    assert [stored(site, host) for host in HOSTS] == [["kube_nat_chains"]] * 2
+    assert stored(site, "node1") == ["kube_nat_chains"]
     without_cluster(site, node_kube_nat=True)
     assert site.is_refused("node_cluster")

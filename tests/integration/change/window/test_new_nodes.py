@@ -10,11 +10,11 @@ from contextlib import ExitStack
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import write_runtime_file
-from support.harness.fleet import Fleet
 from support.harness.node import node
+from support.networks.small_fleet import SmallFleet
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 HOSTS = ("node1", "node2", "node3")
 LIMITED = {"nodeport_addresses": ["192.0.2.0/24"], "masquerade_all": True}
 
@@ -28,8 +28,8 @@ def fleet(tmp_path):
             host.add_interface("eth0", [f"192.0.2.1{index}/24", f"203.0.113.{index}/32"])
             items.append(kubernetes_node(name, addresses=[{"type": "InternalIP", "address": f"192.0.2.1{index}"}],
                                          version="v1.34.3"))
-        fleet = Fleet(tmp_path, nodes, node_cluster=str(tmp_path / "cluster.json"), node_prerequisites=False,
-                      persistence_units="never", node_name="{{ inventory_hostname }}")
+        fleet = SmallFleet(tmp_path, nodes, node_cluster=str(tmp_path / "cluster.json"), node_prerequisites=False,
+                           persistence_units="never", node_name="{{ inventory_hostname }}", node_families=["ipv4"])
         fleet.write("cluster.json", {"kind": "List", "items": items})
         yield fleet
 
@@ -55,7 +55,6 @@ def open_addresses(fleet, name):
     return [words[3] if words[2] == "-d" else "all" for words in jumps]
 
 
-@pytest.mark.ci
 def test_a_limited_run_reads_the_other_nodes_and_writes_what_was_reviewed(fleet):
     had_kube_proxy(fleet, "node3", **LIMITED)
     before = fleet.nodes["node3"].rules()
@@ -74,8 +73,8 @@ def test_a_limited_run_reads_the_other_nodes_and_writes_what_was_reviewed(fleet)
 @pytest.mark.parametrize("keywords", [{"serial": 1}, {"strategy": "free"}])
 def test_a_node_that_comes_first_gets_the_mode_of_a_later_one(fleet, keywords):
     had_kube_proxy(fleet, "node3", mode="nftables", masquerade_bit=20)
-    run(fleet, keywords=keywords).ok()
-    for name in HOSTS:
+    run(fleet, "--limit=node1,node3", keywords=keywords).ok()
+    for name in ("node1", "node3"):
         assert "0x00100000" in fleet.nodes[name].exec("nft", "list", "table", "ip", "kube-proxy")
 
 

@@ -11,12 +11,12 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import isolated_playbook
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import read_settings
-from support.harness.ansible_cli import run_ansible
-from support.harness.fleet import Fleet, cluster, make_nodes
-from support.harness.playbooks import PlaybookRun
+from support.drivers.role import drive
+from support.harness.fleet import cluster, make_nodes
+from support.networks.small_fleet import SmallFleet
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 MAPPINGS, CIDRS = "calico_nat_floating_ip_mappings", "calico_nat_service_loop_block_cidrs"
 WEB = {"external": "198.51.100.10", "internal": "10.244.1.5"}
 MAIL = {"external": "198.51.100.11", "internal": "10.244.1.6"}
@@ -32,14 +32,14 @@ PLAN = ".nodenet/plan.json"
 
 @pytest.fixture
 def fleet(tmp_path, nft_node):
-    created = Fleet(tmp_path, {"node1": nft_node}, **BASE)
+    created = SmallFleet(tmp_path, {"node1": nft_node}, **BASE)
     created.write("cluster.yml", cluster(["10.244.1.5"]))
     return created
 
 
 @pytest.fixture
 def pair(tmp_path):
-    created = Fleet(tmp_path, make_nodes(["node1", "node2"]), **BASE)
+    created = SmallFleet(tmp_path, make_nodes(["node1", "node2"]), **BASE)
     created.write("cluster.yml", cluster(["10.244.1.5"]))
     yield created
     for node in created.nodes.values():
@@ -132,7 +132,6 @@ def test_a_near_miss_on_a_later_host_stops_apply_before_the_first_one(pair):
     assert "KUBE-" not in rules(pair)
 
 
-@pytest.mark.ci
 def test_a_near_miss_of_a_protection_stops_the_role_but_not_a_rollback(fleet):
     fleet.role("node", node_refusee=["dropped"]).failed("Did you mean node_refuse?")
     assert "KUBE-" not in rules(fleet)
@@ -141,9 +140,7 @@ def test_a_near_miss_of_a_protection_stops_the_role_but_not_a_rollback(fleet):
 
 
 def run_from_site(fleet, playbook, *options):
-    done = run_ansible("ansible-playbook", "-i", str(fleet.folder / "inventory.yml"), playbook, *options,
-                       folder=fleet.folder / "site")
-    return PlaybookRun(done.returncode, done.stdout, done.stderr)
+    return drive(fleet.folder / "site", playbook, *options, inventory="../inventory.yml")
 
 
 def test_variables_beside_site_yml_are_named_and_protections_stop_apply(fleet):
