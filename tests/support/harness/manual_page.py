@@ -28,6 +28,7 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
+from support.drivers.role import driven_command
 from support.harness import preloading
 
 _BLOCK = re.compile(r"^<!-- (?P<kind>file|append|run|output)(?:: (?P<argument>\S+))? -->\n```\w*\n(?P<text>.*?)^```$"
@@ -83,6 +84,15 @@ def with_outputs(page: str, outputs: list[tuple[PageBlock, str]]) -> str:
     for block, printed in reversed(outputs):
         page = page[:block.span[0]] + printed + page[block.span[1]:]
     return page
+
+
+def driver_setup() -> str:
+    """Return a block after which the driver of ``role.py`` stands for ``ansible-playbook``."""
+    script = shlex.quote(driven_command('"$HOME/requests"', '"$HOME/events"'))
+    return f"""<!-- setup: mkdir ~/driver; mkfifo ~/requests ~/events
+(cd {Path(__file__).parents[2]}; exec python -m support.drivers.role_process <>~/requests 1<>~/events) &
+printf %s {script} >~/driver/ansible-playbook; chmod +x ~/driver/ansible-playbook; PATH=~/driver:$PATH -->
+"""
 
 
 def _run(blocks: list[PageBlock], folder: Path) -> dict[int, str]:

@@ -12,6 +12,7 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import find_additions
 from support.harness.ci_jobs import git
+from support.samples.user_repository import TOP
 
 LONG = "directory with a long name/" * 7
 PREVIEW = {"nodenet_proposed": [f"manifests/application-{number}" for number in range(12)],
@@ -42,7 +43,6 @@ def test_a_long_value_without_spaces_is_broken(tmp_path):
     assert max(len(line) for text in additions.files.values() for line in text.splitlines()) <= 160
 
 
-@pytest.mark.slow
 @pytest.mark.play
 def test_all_files_pass_the_production_profile(tmp_path):
     git(tmp_path, "init", "--quiet")
@@ -51,6 +51,11 @@ def test_all_files_pass_the_production_profile(tmp_path):
     # In a file of variables, these names would be reserved.
     settings = tmp_path / additions.settings_file
     settings.write_text(settings.read_text().replace("# tags:", "tags:").replace("# hosts:", "hosts:"))
+    # make lint checks the originals of these copies, and each costs a process of Ansible.
+    originals = {(TOP / f"playbooks/files/molecule/{step}.yml").read_text() for step in ("create", "verify", "destroy")}
+    for path in tmp_path.glob("molecule/*/*.yml"):
+        if path.read_text() in originals:
+            path.unlink()
     done = subprocess.run(["ansible-lint", "--offline", "--strict", "--profile", "production", "--nocolor"],
                           cwd=tmp_path, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

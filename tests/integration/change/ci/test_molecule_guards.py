@@ -32,6 +32,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
+from support.drivers.role import drive
 from support.samples.user_repository import TOP, Production, exported_items, write_files
 
 SHARED = TOP / "molecule/shared"
@@ -68,6 +69,7 @@ def test_missing_steps_and_playbooks_are_found(tmp_path):
                                         "the playbook verify.yml of the step verify does not exist"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.play
 @pytest.mark.parametrize(("inventory", "checks", "message"), [
     ({"others": {"hosts": {"client": None}}}, [], "Could not match supplied host pattern"),
@@ -82,19 +84,17 @@ def test_traffic_that_no_container_sends_is_a_failure(tmp_path, inventory, check
     assert message in done.stdout
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_copying_keeps_changed_files(tmp_path):
-    command = ["ansible-playbook", "-i", "localhost,", "metal.nodenet.molecule_init"]
     write_files(tmp_path, {"molecule/nodenet/config/settings.yml": "inventory: production\n"})
-    done = run(command, tmp_path, os.environ)
-    assert done.returncode != 0
-    assert "settings.yml differs" in done.stdout
+    drive(tmp_path, "metal.nodenet.molecule_init", inventory="localhost,").failed("settings.yml differs")
     assert {path.name: path.read_text() for path in (tmp_path / "molecule/nodenet").rglob("*.*")} == {
         "settings.yml": "inventory: production\n"}
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
-@pytest.mark.parametrize("setting", ["./vendor", "~/nowhere:vendor ; a comment"])
+@pytest.mark.parametrize("setting", ["~/nowhere:vendor ; a comment", "./vendor"])
 def test_the_scenario_finds_the_collection_where_ansible_cfg_says(tmp_path, setting):
     """The repository is moved after the scenario was added, as by a clone."""
     first, clone = tmp_path / "first", tmp_path / "clone"
@@ -285,6 +285,7 @@ def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
         assert text in cases["control-1: variables"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.play
 @pytest.mark.parametrize(("step", "files", "options", "message"), [
     ("verify", {}, [], "Run molecule converge first"),

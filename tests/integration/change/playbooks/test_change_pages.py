@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 from support.harness.first_steps import PLAIN_COMMANDS, PLAIN_PAGE, section_of
 from support.harness.fleet import TOP
-from support.harness.manual_page import wrong_outputs
+from support.harness.manual_page import driver_setup, wrong_outputs
 
 _EXPORT, _REVIEW, _WRITE, _UNDO = PLAIN_COMMANDS
 _RULES = "$(ip netns exec node2 iptables-save)"
@@ -18,11 +18,12 @@ def hidden(commands):
     return f"<!-- setup: {commands} -->\n"
 
 
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_the_runbook_and_the_page_on_losses_run_as_written(tmp_path):
     wrong = wrong_outputs("\n".join([
         hidden(f". {TOP}/tests/support/networks/readme_nodes.sh"),
+        driver_setup(),
         PLAIN_PAGE,
         section_of("runbook.md", "Accept a loss"),
         hidden(f'grep -q 203.0.113.0/24 <<<"{_RULES}"'),

@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 from support.harness.first_steps import section_of
 from support.harness.fleet import TOP
-from support.harness.manual_page import blocks_of, matches, with_outputs, wrong_outputs
-from support.networks.reviewed_site import Site
+from support.harness.manual_page import blocks_of, driver_setup, matches, with_outputs, wrong_outputs
+from support.networks.quick_site import QuickSite
 
 PAGES = ["preview.md"]
 #: The test in tests/lab that runs each page, or each of its sections.
@@ -51,7 +51,7 @@ def test_the_readme_the_guide_and_the_page_on_modules_run_in_one_directory(tmp_p
               "grep 'floating IP 192.0.2.25:25: connections no longer reach' listed -->\n")
     guide = [section_of("guide/first-write.md", heading) + check for heading, check in (
         ("Review and write", works), ("Undo", fails), ("Run again", listed + works), ("Remove", fails))]
-    wrong = wrong_outputs("".join([nodes, readme, fails, *guide, modules]), tmp_path)
+    wrong = wrong_outputs("".join([nodes, readme, fails, driver_setup(), *guide, modules]), tmp_path)
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
 
 
@@ -66,10 +66,10 @@ def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
     assert "blocked range 203.0.113.0/24" in Path(lines[-1]).read_text(encoding="utf-8")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_exit_codes_of_the_guide(tmp_path):
     with ExitStack() as stack:
-        site = Site(stack, tmp_path, "role")
+        site = QuickSite(stack, tmp_path, "role")
         site.export(emptied=["shop/cart"])
         assert "LOSS" in site.review().ok().stdout
         assert site.review(node_refuse=["losses"]).code == 2

@@ -20,8 +20,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from support.drivers.planning import ForkedModules, changes_of
 from support.drivers.previews import previewed
+from support.drivers.role import DrivenFleet
 from support.fakes.cluster_api import TOKEN, api_server
-from support.harness.fleet import Fleet
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, running_pod, service
 
@@ -114,6 +114,7 @@ CLUSTER_CHANGES = {
 }
 
 
+@pytest.mark.seeded(cases=7)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_record", [True, False])
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
@@ -127,7 +128,7 @@ def test_a_change_of_the_cluster_is_written(site, case, mode, has_record):
     assert not refused(site.verdict(new))
 
 
-@pytest.mark.slow
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("has_record", [True, False])
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_a_missing_service_is_written_once_its_pod_is_gone(site, mode, has_record):
@@ -164,8 +165,9 @@ def test_endpoints_that_are_no_pods(site):
     assert not site.verdict([]).refused
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
-@pytest.mark.parametrize("evidence", ["all", "no record", "no search"])
+@pytest.mark.parametrize("evidence", ["no search", "all", "no record"])
 def test_a_change_of_the_cluster_hides_no_edit(site, monkeypatch, evidence):
     site.write(WEB)
     if evidence == "no record":
@@ -258,13 +260,14 @@ def test_a_preview_refuses_what_its_write_would_refuse(tmp_path):
 
 
 def fleet_of(site, objects, **variables):
-    fleet = Fleet(site.folder, site.hosts, node_name="{{ inventory_hostname }}", node_prerequisites=False,
-                  node_persistence=False, node_families=["ipv4"], **variables)
+    fleet = DrivenFleet(site.folder, site.hosts, node_name="{{ inventory_hostname }}", node_prerequisites=False,
+                        node_persistence=False, node_families=["ipv4"], nodenet_commit_confirm=False,
+                        nodenet_serial="100%", **variables)
     fleet.write("cluster.json", {"kind": "List", "items": [*NODES, *OTHER, *objects]})
     return fleet
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_role_refuses_a_partial_export_and_follows_a_deletion(site):
     fleet = fleet_of(site, WEB, node_cluster="cluster.json")
     fleet.role("node").ok()
@@ -277,8 +280,8 @@ def test_the_role_refuses_a_partial_export_and_follows_a_deletion(site):
     assert "default/web" not in str(fleet.saves())
 
 
-@pytest.mark.play
-def test_an_export_with_pods_stands_in_for_a_node_that_the_run_leaves_out(site):
+@pytest.mark.slow
+def test_the_pods_of_an_export_show_whether_an_endpoint_is_gone(site):
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "other", "namespace": "default"},
            "spec": {"nodeName": "node1"}, "status": {"phase": "Running", "podIP": OTHER_POD}}
     fleet_of(site, WEB, node_cluster="cluster.json").role("node").ok()
@@ -286,18 +289,14 @@ def test_an_export_with_pods_stands_in_for_a_node_that_the_run_leaves_out(site):
     fleet.role("node", "--check").failed("The input lacks default/web")
     fleet.role("node", "--check", node_refuse=[]).ok()
     fleet.role("node", "--check", "--limit=node1").ok()
+    # Only a pod of another namespace at its address shows that the endpoint is gone.
+    for namespace in ("other", "default"):
+        pods = [running_pod(f"{namespace}/new", "node2", POD), running_pod("default/other", "node1", OTHER_POD)]
+        run = fleet_of(site, pods, node_cluster="cluster.json").role("node", "--check")
+        assert ("The input lacks default/web" in run.flat) == bool(run.code) == (namespace == "default")
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("namespace", ["other", "default"])
-def test_a_pod_of_another_namespace_at_its_address_shows_that_an_endpoint_is_gone(site, namespace):
-    pods = [running_pod(f"{namespace}/new", "node2", POD), running_pod("default/other", "node1", OTHER_POD)]
-    fleet_of(site, WEB, node_cluster="cluster.json").role("node").ok()
-    run = fleet_of(site, pods, node_cluster="cluster.json").role("node", "--check")
-    assert ("The input lacks default/web" in run.flat) == bool(run.code) == (namespace == "default")
-
-
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_list_of_the_api_shows_that_a_service_is_deleted_but_a_selection_does_not(site):
     fleet_of(site, WEB, node_cluster="cluster.json").role("node").ok()
     paths = {"/api/v1/services": ("v1", "Service"), "/api/v1/nodes": ("v1", "Node"),

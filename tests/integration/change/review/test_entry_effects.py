@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
-from support.harness.fleet import Fleet
+from support.drivers.role import DrivenFleet
 from support.harness.node import node
 
 POOL, ADDRESS = "10.244.0.0/16", "203.0.113.70"
@@ -102,13 +102,15 @@ def test_one_execution_returns_the_effects_of_a_write_and_of_a_check_without_cha
         (ADDRESS, EffectState.WITHOUT_EFFECT)]
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_each_run_warns_once_and_is_not_refused(host, tmp_path, way):
     host.iptables(*FIREWALL.split())
-    fleet = Fleet(tmp_path, {"node1": host}, node_name="node1", persistence_units="never", node_prerequisites=False,
-                  node_kube_nat=False, node_calico_nat=True, node_families=["ipv4"], calico_nat_masq_pools=POOLS,
-                  calico_nat_floating_ip_mappings=MAPPINGS, calico_nat_service_loop_block_cidrs=[])
+    fleet = DrivenFleet(tmp_path, {"node1": host}, node_name="node1", persistence_units="never",
+                        node_prerequisites=False,
+                        node_kube_nat=False, node_calico_nat=True, node_families=["ipv4"], calico_nat_masq_pools=POOLS,
+                        calico_nat_floating_ip_mappings=MAPPINGS, calico_nat_service_loop_block_cidrs=[])
 
     def write(**variables):
         return fleet.role("node", **variables) if way == "role" else fleet.run("metal.nodenet.apply", **variables)

@@ -10,7 +10,7 @@ import re
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
-from support.harness.fleet import Fleet
+from support.drivers.role import DrivenFleet
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
@@ -68,7 +68,6 @@ def hooked(hook, rules):
     return f"chain {hook}_ {{ type filter hook {hook} priority 10; {rules}; }};"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("mode", "rules", "is_refused"), [
     ("iptables", f"FORWARD -s {CLIENT} -j DROP", True),
     ("iptables", f"FORWARD -s {CLIENT6} -j REJECT", True),
@@ -136,8 +135,8 @@ def test_an_external_ip_at_which_another_host_answers_is_a_harm(site, tmp_path, 
 
 
 def fleet_of(host, folder):
-    fleet = Fleet(folder, {"node1": host}, node_name="node1", node_cluster="cluster.json", persistence_units="never",
-                  node_prerequisites=False)
+    fleet = DrivenFleet(folder, {"node1": host}, node_name="node1", node_cluster="cluster.json",
+                        persistence_units="never", node_prerequisites=False, nodenet_commit_confirm=False)
     fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), web(), *SLICES]})
     return fleet
 
@@ -146,7 +145,8 @@ def printed_name(run):
     return re.findall(r"-e nodenet_accept=(\S+)", run.flat)[-1]
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["node", "kube_nat", "apply"])
 def test_a_blocked_client_stays_out_until_that_is_accepted(site, tmp_path, way):
     host, client, pod = site
@@ -163,7 +163,8 @@ def test_a_blocked_client_stays_out_until_that_is_accepted(site, tmp_path, way):
         client.connect("198.51.100.1", 30080).close()
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("claim", ["process", "other host"])
 def test_a_service_that_claims_what_is_in_use_is_refused_by_default(site, tmp_path, claim):
     host, other, pod = site

@@ -10,7 +10,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
 from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import ALONE
-from support.harness.fleet import Fleet
+from support.drivers.role import DrivenFleet
 from support.harness.node import node
 from support.networks.tried_site import TriedSite
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
@@ -43,7 +43,6 @@ def add_machines(host, address=""):
           for name in ("vm0", "vm1"))]))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("rules", "machines", "cut"), [
     ([], None, []), (FLANNEL, "", []), ([*DOCKER, *FLANNEL], None, []), ([*DOCKER, *OF_EACH_POD], None, []),
     ([*DOCKER, OF_EACH_POD[0]], None, ["cni0"]), ([*DOCKER, *FLANNEL], "", ["vmbr0"]),
@@ -67,14 +66,15 @@ def test_only_a_bridge_whose_traffic_the_rules_will_drop_is_lost(host, tmp_path,
     assert not found(False)
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(host, tmp_path, way):
-    fleet = Fleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json", persistence_units="never",
-                  prerequisites_install=False, prerequisites_br_netfilter=False,
-                  prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
+    fleet = DrivenFleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json",
+                        persistence_units="never", prerequisites_install=False, prerequisites_br_netfilter=False,
+                        prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
     fleet.write("cluster.json", {"kind": "List", "items": [kubernetes_node("node1"), service(), endpoint_slice()]})
-    fleet.role("node", node_prerequisites=False).ok()
+    fleet.role("node", node_prerequisites=False, nodenet_commit_confirm=False).ok()
     for rule in (*DOCKER, *FLANNEL):
         host.iptables(*rule.split())
     add_machines(host)
@@ -90,15 +90,15 @@ def test_a_lost_bridge_is_refused_until_it_is_accepted_also_if_no_rule_changes(h
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "1\n"
 
 
-@pytest.mark.play
-@pytest.mark.parametrize(("way", "cure"), [("prepare", None),
-                                           ("prerequisites", {"node_refuse": []})])
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize(("way", "cure"), [("prepare", None), ("prerequisites", {"node_refuse": []})])
 def test_a_lost_bridge_stops_all_hosts_of_a_run_without_rules(host, tmp_path, way, cure):
     with node() as other:
         other.exec("sysctl", "-qw", *SYSCTLS)
-        fleet = Fleet(tmp_path, {"node0": other, "node1": host}, prerequisites_install=False,
-                      prerequisites_br_netfilter=False,
-                      prerequisites_sysctl_file=f"{tmp_path}/{{{{ inventory_hostname }}}}.conf")
+        fleet = DrivenFleet(tmp_path, {"node0": other, "node1": host}, prerequisites_install=False,
+                            prerequisites_br_netfilter=False,
+                            prerequisites_sysctl_file=f"{tmp_path}/{{{{ inventory_hostname }}}}.conf")
         for rule in (*DOCKER, *FLANNEL):
             host.iptables(*rule.split())
         add_machines(host)
@@ -115,21 +115,24 @@ def test_a_lost_bridge_stops_all_hosts_of_a_run_without_rules(host, tmp_path, wa
         assert values() == ["1", "1"]
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_an_expectation_that_a_sysctl_of_the_run_stops_is_a_break(host, tmp_path, way):
-    fleet = Fleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json", persistence_units="never",
-                  node_expect=[{"from": "10.244.1.5", "to": "10.244.1.6:8080"}], prerequisites_install=False,
-                  prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
+    fleet = DrivenFleet(tmp_path, {"node1": host}, node_name="node1", node_cluster="cluster.json",
+                        persistence_units="never",
+                        node_expect=[{"from": "10.244.1.5", "to": "10.244.1.6:8080"}], prerequisites_install=False,
+                        prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
     fleet.write("cluster.json", {"kind": "List", "items": [
         {**kubernetes_node("node1"), "spec": {"podCIDRs": ["10.244.1.0/24"]}}, service(), endpoint_slice()]})
     host.iptables("-A", "FORWARD", "-p", "tcp", "--dport", "8080", "-j", "DROP")
-    fleet.role("node", node_prerequisites=False).ok()
+    fleet.role("node", node_prerequisites=False, nodenet_commit_confirm=False).ok()
     write = fleet.role("node") if way == "role" else fleet.run("metal.nodenet.apply")
     write.failed("BREAK ! expectation 10.244.1.5 to 10.244.1.6:8080", "1 broken by this run")
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "0\n"
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("port", "target", "is_loss"), [
@@ -156,10 +159,11 @@ def test_a_port_that_another_program_leads_elsewhere_is_lost(host, tmp_path, mod
         assert not write(check=True)["traffic"]["losses"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_pod_is_not_reached_if_a_routing_rule_sends_its_packets_into_a_vpn(tmp_path):
     with ExitStack() as stack:
         site = TriedSite(stack, tmp_path)
+        site.fleet = DrivenFleet(tmp_path, site.fleet.nodes)
         site.set([{"from": "nodes", "to": "shop/inner", "family": "ipv4"}, {"from": "pods", "to": "198.18.0.9:5432"}])
         site.hosts["node2"].add_interface("vpn0", ["100.64.0.7/32"])
         site.hosts["node2"].exec("ip", "-batch", "-", text="\n".join([

@@ -8,10 +8,11 @@ from __future__ import annotations
 import json
 
 import pytest
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import node
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 
 PLAN = "reports/review.json"
 
@@ -21,10 +22,10 @@ class HardenedSite:
 
     def __init__(self, folder, network):
         self.node, self.services = network, 0
-        self.fleet = Fleet(folder, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",
-                           node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
-                           prerequisites_sysctl_file=str(folder / "sysctl.conf"), persistence_units="never",
-                           prerequisites_modules_file=str(folder / "modules.conf"))
+        self.fleet = DrivenFleet(folder, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",
+                                 node_prerequisites=True, prerequisites_install=False, prerequisites_br_netfilter=False,
+                                 prerequisites_sysctl_file=str(folder / "sysctl.conf"), persistence_units="never",
+                                 prerequisites_modules_file=str(folder / "modules.conf"))
         self.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"],
                                        "pre_tasks": [{"command": "sysctl -w net.ipv4.ip_forward=0"}]}])
 
@@ -35,7 +36,7 @@ class HardenedSite:
     def write_first_service(self):
         """Write one Service, and add another to the export."""
         self.add_service()
-        self.fleet.run("site.yml").ok()
+        self.fleet.run("site.yml", nodenet_commit_confirm=False).ok()
         self.add_service()
 
     def has_services_and_forwards(self):

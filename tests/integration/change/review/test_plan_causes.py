@@ -21,6 +21,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.write import write_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
+from fuzz.budget import sample_size
+from support.drivers.planned_windows import QuickModules
 from support.drivers.planning import ForkedModules, record_plan
 from support.generators.random_windows import NODE_PORT_NETWORKS, SERVICE_RANGES, Inventory
 from support.harness.node import node
@@ -193,6 +195,7 @@ def test_a_new_pool_and_a_filter_for_the_only_uplink_are_no_loss(host, tmp_path)
         "its addresses no longer count as the outside"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_the_pool_of_load_balancers_has_no_pods_but_may_have_other_hosts(host, tmp_path, mode):
@@ -264,6 +267,7 @@ def test_a_switch_of_the_mode_lists_no_connections_that_keep_failing(host, tmp_p
     assert shown[1:] == ["node ports close on localhost: default/web 30080, 30443"][:len(endpoints)]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
 @pytest.mark.slow
@@ -399,20 +403,21 @@ def test_an_address_that_appears_before_the_search_blames_no_service(host, tmp_p
     assert loss.names == ["unknown cause" if address.startswith("fd00") else "nodeport_addresses"]
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
-def test_six_edits_on_three_dual_stack_nodes(tmp_path):
+def test_six_edits_on_dual_stack_nodes(tmp_path):
     old, new = Inventory(ranges=set()), Inventory(ranges=set(SERVICE_RANGES), node_ports=NODE_PORT_NETWORKS[1],
                                                   interface="eth0")
     new.floating["198.51.100.10"] = "node2", "pod2-244"
     new.services["web"]["target"], new.services["shop"]["endpoint"] = 8080, "pod2-245"
-    hosts = ["node1", "node2", "node3"]
+    hosts = ["node1", "node2", "node3"][:sample_size(2, 3)]
     with ExitStack() as stack:
         for number, name in enumerate(hosts, 11):
             host = stack.enter_context(node())
             host.add_interface("eth0", [f"192.0.2.{number}/24", f"2001:db8:1::{number}/64"])
             host.add_interface("eth1", [f"172.20.0.{number}/24", f"fd00:20::{number}/64"])
-            before, after = (ForkedModules(host, {module: {**options, "state_dir": USUAL["state_dir"]}
-                                                  for module, options in inventory.options(name).items()})
+            before, after = (QuickModules(host, {module: {**options, "state_dir": USUAL["state_dir"]}
+                                                 for module, options in inventory.options(name).items()})
                              for inventory in (old, new))
             before.results(check=False)
             plan = after.plan()
@@ -432,6 +437,7 @@ def test_six_edits_on_three_dual_stack_nodes(tmp_path):
         assert "pods that leave by eth1" in (tmp_path / f"review.{suffix}").read_text()
 
 
+@pytest.mark.seeded
 @pytest.mark.slow
 def test_many_moved_pods_on_many_nodes_take_few_lines(tmp_path):
     result = build_result(*(build_service(f"shop/web{number}:http", f"10.96.0.{number}:80", ["10.1.0.1:80"],
@@ -439,9 +445,9 @@ def test_many_moved_pods_on_many_nodes_take_few_lines(tmp_path):
     result["traffic"].update(count=200, effects={"endpoints": 200}, complete=False)
     result[CAUSES] = {"services": {f"shop/web{number}": ["~", [["endpoints", "10.1.0.1", "10.1.0.2"]]]
                                    for number in range(500)}}
-    hosts = [f"node{number}" for number in range(1, 201)]
+    hosts = [f"node{number}" for number in range(1, sample_size(20, 200) + 1)]
     for name in hosts:
         record(tmp_path, name, **result)
     shown = lines(read_fleet(tmp_path, hosts, {}))
-    assert shown[0] == "~ 500 Services: endpoints 10.1.0.1 → 10.1.0.2 node[1-200]"
+    assert shown[0] == f"~ 500 Services: endpoints 10.1.0.1 → 10.1.0.2 node[1-{len(hosts)}]"
     assert len(shown) <= 6

@@ -11,12 +11,13 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries
+from fuzz.budget import sample_size
 from support.drivers.planned_windows import QuickModules
 from support.drivers.planning import record_plan
 from support.harness.node import node
 from support.samples.builders import endpoint, endpoint_slice, service
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.seeded]
 INGRESS = {"ports": [80, 443], "dual": True, "lb": ["203.0.113.10", "2001:db8:f::10"], "externalTrafficPolicy": "Local"}
 #: The end of the cluster IP, the nodes of the pods, and further settings.
 SERVICES = {
@@ -93,14 +94,14 @@ def test_a_retired_node_is_one_item_with_one_name_and_hides_no_outage(tmp_path):
     window = {"ingress/nginx": None, "gateway/envoy": (21, "245", INGRESS), **edited("db/postgres", "4"),
               **edited("kube-system/kube-dns", "24"), **edited("shop/api", "24"), **edited("shop/cart", "24"),
               **edited("shop/web", "1245")}
-    plans = dict(plans_of(window, (1, 2, 3, 4, 5), retired=3))
+    plans = dict(plans_of(window, sorted((1, 3, 4, 2, 5)[:sample_size(3, 5)]), retired=3))
     fleet = judged(plans, tmp_path)
     red = {entry.title: entry for entry in fleet.entries if entry.is_loss}
     assert red.keys() == {"node node3", "Service gateway/envoy", "Service ingress/nginx"}
     assert "203.0.113.71" in red["node node3"].effects[-1].text
     [name] = judged({"node3": plans["node3"]}, tmp_path).verdict.exact_names
-    assert {host for harm in judged(plans, tmp_path, [name]).verdict.refused for host in harm.hosts} == {
-        "node1", "node2", "node4", "node5"}
+    assert {host for harm in judged(plans, tmp_path, [name]).verdict.refused for host in harm.hosts} == (
+        plans.keys() - {"node3"})
     assert judged({"node4": plans["node3"]}, tmp_path, [name]).verdict.refused
 
 
@@ -112,7 +113,7 @@ def test_a_drop_that_was_added_by_hand_stands_only_below_drift(tmp_path):
     window = {"shop/old-search": None, "shop/reviews": (35, "1", {}), **edited("shop/web", pod=19),
               **edited("shop/api", externalTrafficPolicy="Local"), **edited("shop/cart", sessionAffinity="None"),
               **edited("logging/syslog", loadBalancerSourceRanges=["198.51.100.0/25"])}
-    fleet = judged(dict(plans_of(window, (1, 2, 4, 5), drift=drift)), tmp_path)
+    fleet = judged(dict(plans_of(window, (1, 2, 4, 5)[:sample_size(2, 4)], drift=drift)), tmp_path)
     [entry] = [entry for entry in fleet.entries if "from 198.51.100.200" in str(entry.effects)]
     assert (entry.kind, entry.hosts) == ("drift", ["node2"])
     for text in ("INC-7", "10.244.3.99:8080 → 10.244.3.50:8080", "this lifts a restriction"):

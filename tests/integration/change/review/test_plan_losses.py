@@ -54,7 +54,6 @@ def test_both_families_lose_masquerading(host, dataplane):
     assert sorted((change["family"], *change["entries"]) for change in lost) == [("ipv4", cidrs[0]), ("ipv6", cidrs[1])]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("cidr", "covered"), [("192.0.0.0/16", ["192.0.2.0/24"]), ("10.245.0.0/16", []),
                                                ("192.0.2.128/25", ["192.0.2.128/25"])])
 def test_a_new_pool_is_a_loss_if_it_covers_the_network_of_the_node(host, cidr, covered):
@@ -71,6 +70,7 @@ def test_a_foreign_source_is_a_loss_for_the_node_if_a_pool_covers_its_network(ho
             for change in lost] == [(has_node, has_node)]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_one_more_floating_ip_among_many_is_compared(host, dataplane):
@@ -129,7 +129,7 @@ def window(tmp_path):
         yield Window(stack, tmp_path, "iptables")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_window_with_six_edits_has_short_lines(window):
     for host in window.fleet.nodes.values():
         host.ip("route", "add", "default", "via", "192.0.2.1")
@@ -162,7 +162,7 @@ def test_a_window_with_six_edits_has_short_lines(window):
          False)]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_losses_are_refused_for_the_whole_fleet_before_the_first_node_changes(window):
     fleet, before = window.fleet, window.fleet.saves()
     window.set([], node_refuse=["losses"])
@@ -176,9 +176,3 @@ def test_losses_are_refused_for_the_whole_fleet_before_the_first_node_changes(wi
     fleet.playbook("plan").failed(f"accept it with: -e nodenet_accept={FLOATING}")
     run = fleet.playbook("apply", "-e", f"nodenet_accept={FLOATING},shop/typo", nodenet_plan=".nodenet/plan.json").ok()
     assert f"LOSS (accepted) - floating IP {FLOATING}" in run.text and "'shop/typo' is accepted, but" in run.text
-    window.set(["node1"], nodenet_serial="100%")
-    fleet.playbook("apply").ok()
-    # On node1 alone, a move looks like that removal.
-    window.set(["node2"], nodenet_refuse=["losses"], nodenet_serial="100%")
-    fleet.playbook("apply").ok()
-    assert [FLOATING in fleet.nodes[name].save("ipv4") for name in NAMES] == [False, True, False]

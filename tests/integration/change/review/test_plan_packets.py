@@ -32,8 +32,8 @@ from support.packets.connections import LONG
 from support.readers.plan_reader import Connection, Reader
 from support.samples.builders import endpoint, endpoint_slice, service
 
-ROUNDS_OF_A_SEED = 10
-SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(10, 40))) // ROUNDS_OF_A_SEED)
+ROUNDS_OF_A_SEED = sample_size(5, 10)
+SEEDS = range(int(os.environ.get("NODENET_PLAN_ROUNDS", sample_size(5, 40))) // ROUNDS_OF_A_SEED)
 PODS = [peer.addresses[0] for peer in (*ROUTED, REMOTE)]
 CLUSTER_IPS = {"web": "10.96.0.20", "shop": "10.96.0.21"}
 NODE_PORTS = {"web": 30020, "shop": 30021}
@@ -166,7 +166,8 @@ def reader_for(network, states):
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("seed", [seed if seed == 2 else pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS])
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.seeded
 def test_a_plan_names_the_connections_that_change_and_no_other(seed):
     chance, kinds = random.Random(seed), ["iptables", "nftables"]

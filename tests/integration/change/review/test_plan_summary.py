@@ -75,6 +75,7 @@ def test_blocking_the_pods_with_the_services_is_a_loss(host):
     assert changes[1]["text"].endswith("10.244.1.5:8080 100 % → dropped")
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("cidr", "subject", "is_loss"), [
@@ -86,7 +87,6 @@ def test_a_blocked_range_is_one_change(host, mode, cidr, subject, is_loss):
     assert [(change["subject"], change["loss"]) for change in dropped] == [(subject, is_loss)], texts(planned)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_a_service_loses_its_node_port_and_its_affinity(host, tmp_path, mode):
     task = {**PROXY, "mode": mode, "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.1.6")]}
@@ -126,7 +126,8 @@ def window(request, tmp_path):
         yield Window(stack, tmp_path, getattr(request, "param", "iptables"))
 
 
-@pytest.mark.play
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
 @pytest.mark.parametrize("window", ["iptables", "nftables"], indirect=True)
 def test_three_jobs_in_one_window(window):
     window.add_pods()
@@ -153,7 +154,7 @@ def test_three_jobs_in_one_window(window):
     assert red_cards == ["blocked range 203.0.113.0/24"]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_floating_ip_is_checked_across_the_fleet(window):
     window.add_pods()
     assert window.plan(["node1", "node2"]) == [
@@ -176,7 +177,7 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
     assert window.plan(["node1"]) == []
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_floating_ip_on_nodes_with_many_routes(window):
     window.add_pods()
     routes = "".join(f"route add 172.16.{number // 250}.{number % 250} via 192.0.2.1\n" for number in range(1001))
@@ -191,8 +192,9 @@ def test_a_floating_ip_on_nodes_with_many_routes(window):
         (f"{moves}. the routes on node3 are too many to check. Make sure that they lead it to node2", True)]
 
 
-@pytest.mark.play
-@pytest.mark.parametrize("window", ["iptables", "nftables"], indirect=True)
+@pytest.mark.seeded(cases=1)
+@pytest.mark.slow
+@pytest.mark.parametrize("window", ["nftables", "iptables"], indirect=True)
 def test_the_effects_are_those_of_the_whole_run(window):
     window.plan(["node2"], calico_nat_service_loop_block_cidrs=["198.51.100.0/24"])
     markdown = (window.fleet.folder / ".nodenet/plan.md").read_text()

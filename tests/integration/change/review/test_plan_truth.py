@@ -16,7 +16,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_table
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page import plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import Node, node
 from support.samples.builders import endpoint, endpoint_slice, service
 from support.samples.reports import record
@@ -45,7 +46,7 @@ def reports(folder: Path, result: dict[str, Any]) -> tuple[str, str]:
     return "\n".join(format_table(fleet)), render_page(plan_page(fleet, {}))
 
 
-@pytest.mark.slow
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("task", [BLOCK, MASQ], ids=["block", "masquerade"])
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 def test_a_switch_of_the_dataplane_is_named_without_a_stored_configuration(
@@ -70,7 +71,7 @@ def test_the_table_of_a_felix_that_has_ended_still_decides_about_packets(host: N
     assert warning.endswith("Only if Felix writes no rules, set takeover: true.")
 
 
-@pytest.mark.slow
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("options", "clients"), [
     ({}, "outside, this node"), ({"masquerade_all": True}, None),
@@ -117,7 +118,7 @@ def test_leaving_nftables_mode_loses_the_drop_of_unused_cluster_ips(host: Node, 
     objects = cluster(["10.244.1.5"], services=2)
     objects["items"].append({"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "all"},
                              "spec": {"cidrs": ["10.96.0.0/12"]}})
-    task = {**PROXY, "cluster": str(Fleet(tmp_path, {}).write("cluster.json", objects)), "remote_src": True}
+    task = {**PROXY, "cluster": str(DrivenFleet(tmp_path, {}).write("cluster.json", objects)), "remote_src": True}
     run(host, **task, mode="nftables")
     planned = run(host, check=True, **task, mode="iptables")
     assert [(change["effects"], change["text"]) for change in planned["traffic"]["changes"]] == [
@@ -135,12 +136,12 @@ def test_a_service_that_works_is_not_listed_under_a_blocked_range(host: Node) ->
     assert not any("blocked range" in text for text in texts)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path: Path) -> None:
     probes = [{"name": "shop", "url": "https://admin:SECRET@{{ inventory_hostname }}:8443/SECRET?key=SECRET",
                "from": "controller"}, {"name": "login", "command": ["/usr/bin/curl", "-u", "admin:SECRET"]}]
-    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2", "node3", "node4"), host), nodenet_probes=probes,
-                  nodenet_cluster_file="cluster.json", nodenet_refuse=["dropped"], nodenet_serial=[2, "50%"])
+    fleet = DrivenFleet(tmp_path, dict.fromkeys(("node1", "node2", "node3", "node4"), host), nodenet_probes=probes,
+                        nodenet_cluster_file="cluster.json", nodenet_refuse=["dropped"], nodenet_serial=[2, "50%"])
     inventory = yaml.safe_load((tmp_path / "inventory.yml").read_text())
     hosts = inventory["all"]["children"]["nodes"]["hosts"]
     hosts["node1"].update(nodenet_commit_confirm=False, kube_nat_refuse=["unblocked"])
@@ -178,6 +179,7 @@ def test_an_interface_filter_is_a_loss_only_if_a_route_has_another_interface(hos
         "eth+": (0, 0), "eth0": (0, 0), "wlan+": (1, 1)}
 
 
+@pytest.mark.seeded(cases=3)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 @pytest.mark.parametrize(("before", "after"), [([5], []), ([5], [6]), ([], [5])], ids=["loss", "move", "first pod"])

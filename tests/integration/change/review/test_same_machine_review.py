@@ -10,10 +10,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from support.drivers.role import DrivenFleet
 from support.harness.fleet import Fleet, cluster, make_nodes
 from support.samples.user_repository import write_files
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 NAMES = ("node1", "node2", "node3", "node4")
 SAME = "node[1-2] connect to 198.51.100.1"
@@ -25,10 +26,10 @@ def fleet(tmp_path: Path) -> Iterator[Fleet]:
     """The line of node2 is a copy of that of node1, and node3 has the address of a Node without a host."""
     nodes = make_nodes(NAMES[:1])
     try:
-        fleet = Fleet(tmp_path, dict.fromkeys(NAMES[:3], nodes["node1"]), ansible_connection="ssh",
-                      ansible_ssh_executable=str(tmp_path / "ssh"), ansible_ssh_transfer_method="piped",
-                      ansible_ssh_args="", ansible_become=False, node_cluster="cluster.json",
-                      node_name="{{ inventory_hostname }}", node_prerequisites=False, node_persistence=False)
+        fleet = DrivenFleet(tmp_path, dict.fromkeys(NAMES[:3], nodes["node1"]), ansible_connection="ssh",
+                            ansible_ssh_executable=str(tmp_path / "ssh"), ansible_ssh_transfer_method="piped",
+                            ansible_ssh_args="", ansible_become=False, node_cluster="cluster.json",
+                            node_name="{{ inventory_hostname }}", node_prerequisites=False, node_persistence=False)
         objects = cluster(["10.244.1.5"], nodes=NAMES)
         for number, item in enumerate(objects["items"][:len(NAMES)], 1):
             item["status"] = {"addresses": [{"type": "InternalIP", "address": f"192.0.2.{number}"}]}
@@ -81,6 +82,7 @@ def test_an_unreachable_host_counts_and_one_without_the_role_does_not(fleet: Fle
     assert fleet.run(str(play), "--check").flat.count(SAME) == 1
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("command", [["plan"], ["apply", "--check"]], ids=" ".join)
 def test_a_playbook_compares_with_the_hosts_beyond_the_limit(fleet: Fleet, command: list[str]) -> None:
     output = fleet.playbook(*command, "--limit=node2,node3").failed(OTHER).flat

@@ -15,9 +15,10 @@ from typing import Any
 import pytest
 from support.fakes.programs import kube_proxy, running
 from support.harness.node import node
+from support.networks.quick_site import QuickSite
 from support.networks.reviewed_site import Site
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 CALICO: dict[str, Any] = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
                           "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
                           "calico_nat_service_loop_block_cidrs": []}
@@ -44,9 +45,10 @@ def writers(site: Site, *options: str) -> list[tuple[str, str, bool]]:
             for entry in own for host in entry["hosts"]]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("way", ["role", "apply"])
 def test_both_directions(stack: ExitStack, tmp_path: Path, way: str) -> None:
-    site = Site(stack, tmp_path, way)
+    site = QuickSite(stack, tmp_path, way)
     stack.enter_context(running("kube-proxy", site.fleet.nodes["node1"], tmp_path))
     site.set(**CALICO, node_kube_nat=False)
     assert writers(site) == [("node1", LEFT, True), ("node2", LEFT, False)]
@@ -57,7 +59,7 @@ def test_both_directions(stack: ExitStack, tmp_path: Path, way: str) -> None:
 
 
 def test_the_rules_of_a_kube_proxy_that_is_down_are_taken_over(stack: ExitStack, tmp_path: Path) -> None:
-    site = Site(stack, tmp_path, "role")
+    site = QuickSite(stack, tmp_path, "role")
     for name in ("node1", "node2"):
         saves = site.fleet.nodes[name].saves()
         site.fleet.nodes[name] = stack.enter_context(node())
@@ -71,13 +73,13 @@ def test_the_rules_of_a_kube_proxy_that_is_down_are_taken_over(stack: ExitStack,
 
 
 def test_tags_change_no_writer(stack: ExitStack, tmp_path: Path) -> None:
-    site = Site(stack, tmp_path, "role")
+    site = QuickSite(stack, tmp_path, "role")
     site.set(**CALICO)
     assert not writers(site, "--skip-tags=kube_nat")
 
 
 def test_a_review_beside_kube_proxy_in_another_mode_refuses_no_loss(tmp_path: Path, stack: ExitStack) -> None:
-    site = Site(stack, tmp_path, "role")
+    site = QuickSite(stack, tmp_path, "role")
     pages = {"/configz": '{"kubeproxy.config.k8s.io": {}}', "/proxyMode": "nftables", "/metrics": ""}
     stack.enter_context(kube_proxy(site.fleet.nodes["node1"], tmp_path, pages))
     site.set(**CALICO, node_kube_nat=True, kube_nat_mode="iptables", node_refuse=["losses"])

@@ -6,19 +6,21 @@
 from __future__ import annotations
 
 import pytest
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import node
 
-pytestmark = [pytest.mark.slow, pytest.mark.play]
+pytestmark = pytest.mark.slow
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("review", "write", "plan"), [
     (["site.yml", "--check"], "site.yml", "reports/review.json"),
     (["metal.nodenet.plan"], "metal.nodenet.apply", "reports/plan.json")], ids=["role", "apply"])
 def test_the_run_that_has_written_since_the_review_is_named(tmp_path, review, write, plan):
     with node() as network:
-        fleet = Fleet(tmp_path, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",
-                      node_prerequisites=False, persistence_units="never")
+        fleet = DrivenFleet(tmp_path, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",
+                            node_prerequisites=False, persistence_units="never")
         fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
         fleet.write("cluster.json", cluster(["10.244.1.5"], 1, ["node1"]))
         fleet.write("other.json", cluster(["10.244.1.5"], 2, ["node1"]))

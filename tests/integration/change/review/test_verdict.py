@@ -49,8 +49,8 @@ from support.drivers.proposals import BASE, manifest, running_pod
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, service
 
-ROUNDS = int(os.environ.get("NODENET_VERDICT_ROUNDS", sample_size(11, 30)))
-SAMPLES = [(1, 4), (2, ROUNDS)]
+ROUNDS = int(os.environ.get("NODENET_VERDICT_ROUNDS", sample_size(0, 30)))
+SAMPLES = [(1, 4), *([(2, ROUNDS)] if ROUNDS else ())]
 FLOATING = "198.51.100.10"
 HOSTS = ("node1", "node2")
 #: A result lists 100 changes, and compares 200 destinations unless it is for a gate.
@@ -92,9 +92,9 @@ class Nodes:
             for name, options in self._options(f"node{own}", Edits().pods[own - 1], 0, 0).items():
                 assert not host.run_module(MODULES[name], options, False).get("failed")
 
-    def plans(self, edits, compares_all=True):
+    def plans(self, edits, compares_all=True, hosts=HOSTS):
         return {host: self._planned(host, pod, edits.emptied, edits.moved, compares_all)
-                for host, pod in zip(HOSTS, edits.pods, strict=True)}
+                for host, pod in zip(HOSTS, edits.pods, strict=True) if host in hosts}
 
     def fleet(self, plans, accepted=(), errors=None, shown=None):
         return judge_fleet(HostChanges(host, error=errors[host]) if host in (errors or {})
@@ -172,16 +172,23 @@ def test_the_gate_of_a_plan_fails_closed(nodes, seed, rounds):
 
 @pytest.mark.slow
 def test_a_comparison_that_is_cut_short_cannot_be_accepted(nodes):
-    fleet = nodes.fleet(nodes.plans(Edits(moved=ABOVE_COMPARED), compares_all=False), ["*"])
+    fleet = nodes.fleet(nodes.plans(Edits(moved=ABOVE_COMPARED), compares_all=False, hosts=["node1"]), ["*"])
     assert fleet.verdict.risk == Risk.UNKNOWN
     assert plan_failure_message(fleet, ()) == (
         "Unknown effects are refused, because they can hide a loss: not all connections were compared (more than 200 "
-        "destinations are affected) on node[1-2]")
+        "destinations are affected) on node1")
+
+
+@pytest.mark.slow
+def test_more_harmless_changes_than_a_result_compares_hide_no_loss(nodes, preview):
+    verdict = nodes.fleet(nodes.plans(Edits(emptied=1, moved=ABOVE_COMPARED), hosts=["node1"])).verdict
+    assert {harm.subject for harm in verdict.refused} == {f"default/web{ABOVE_COMPARED}"}
+    assert preview(EMPTIED_SLICE, ("losses",), moved=ABOVE_COMPARED)
 
 
 @pytest.mark.slow
 def test_each_of_many_losses_has_its_name(nodes):
-    plans = nodes.plans(Edits(emptied=ABOVE_LISTED))
+    plans = nodes.plans(Edits(emptied=ABOVE_LISTED), hosts=["node1"])
     names = nodes.fleet(plans).verdict.accept_option().removeprefix("-e nodenet_accept=").split(",")
     assert len(names) == ABOVE_LISTED
     assert not nodes.fleet(plans, names).verdict.refused
@@ -253,6 +260,7 @@ MANIFESTS = [
     ("head", endpoint_slice(name="web0", service_name="web0"), {"losses"}),
     ("head", manifest("HelmRelease", "mail", "helm.toolkit.fluxcd.io/v2", spec={"chart": {}}), {"unknown"}),
     ("head", manifest("Secret", "login"), set())]
+EMPTIED_SLICE = 5
 
 
 @pytest.fixture

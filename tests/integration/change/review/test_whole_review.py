@@ -11,12 +11,13 @@ from contextlib import ExitStack
 
 import pytest
 from fuzz.budget import sample_size
-from support.harness.fleet import Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import cluster
 from support.harness.node import node
 from support.harness.systemd_machine import systemd_machine
 from support.networks.tried_site import TriedSite, pods
 
-pytestmark = pytest.mark.play
+pytestmark = pytest.mark.slow
 
 SYSCTL_FILE, AGENT = "/etc/sysctl.d/90-nodenet.conf", "/var/lib/nodenet/agent/nodenet.pyz"
 UNITS, WISH = "/etc/systemd/system", "/var/lib/nodenet/route-localnet"
@@ -40,7 +41,7 @@ class Machine:
     def __init__(self, stack, folder):
         self.network = stack.enter_context(node())
         self.system = stack.enter_context(systemd_machine("node1", self.network, folder))
-        self.fleet, self.services, self.endpoints = Fleet(folder, {}), 1, ["10.244.1.5"]
+        self.fleet, self.services, self.endpoints = DrivenFleet(folder, {}), 1, ["10.244.1.5"]
         self.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}])
         self.fleet.write("inventory.yml", {"nodes": {"hosts": {"node1": self.system.host_variables()}, "vars": {
             "node_cluster": "cluster.json", "node_name": "node1", "node_calico_nat": True, "nodenet_dir": "reports",
@@ -95,11 +96,12 @@ def machine(tmp_path):
 
 
 @pytest.mark.seeded
-@pytest.mark.parametrize("seed", [0, *range(1, sample_size(1, 5))])
+@pytest.mark.parametrize("seed", range(sample_size(1, 5)))
 def test_a_pinned_write_changes_exactly_what_its_review_has_shown(machine, seed):
     chance = random.Random(seed)
-    for number in range(sample_size(3, 10)):
-        drift = chance.sample(sorted(DRIFT), chance.randint(0, 5)) if number else []
+    for number in range(sample_size(2, 10)):
+        # The first write begins with a new machine, and the second one with all kinds of drift.
+        drift = chance.sample(sorted(DRIFT), chance.randint(0, 5)) if number > 1 else list(DRIFT) * number
         machine.shell("; ".join(["true", *map(DRIFT.get, drift)]))
         machine.services += chance.random() < 0.3
         way, before = chance.choice(["review", "plan"]), machine.state()
@@ -110,8 +112,9 @@ def test_a_pinned_write_changes_exactly_what_its_review_has_shown(machine, seed)
         assert {title for title in {**before, **after} if before.get(title) != after.get(title)} == shown, (way, drift)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("way", ["review", "plan"])
-def test_a_pin_covers_the_changes_of_the_host(machine, way):
+def test_a_pin_covers_the_changes_of_the_host_and_a_removal_lists_them(machine, way):
     plan, shown = machine.review(way)
     assert "sysctl net.ipv4.ip_forward" in shown or machine.state()["sysctl net.ipv4.ip_forward"] == "1"
     machine.fleet.playbook("prepare").ok()
@@ -134,10 +137,6 @@ def test_a_pin_covers_the_changes_of_the_host(machine, way):
     assert {**machine.state(), "rules": ""} == {**reviewed, "rules": ""}
     # The host has the planned state, so the run need not look after it.
     machine.write(way, plan, node_prerequisites=False, persistence_units="never").ok()
-
-
-def test_the_summary_of_a_removal_lists_what_it_deletes(machine):
-    machine.write("review", machine.review("review")[0]).ok()
     machine.shell(f"{DRIFT['forwarding']}; {DRIFT['upgrade']}")
     run = machine.fleet.playbook("remove", node_refuse=["losses"], nodenet_accept="*").ok()
     listed = " ".join(re.findall(r"(?m)^ +~ (.*)", run.stdout))
@@ -150,7 +149,9 @@ def test_the_summary_of_a_removal_lists_what_it_deletes(machine):
 @pytest.fixture
 def site(tmp_path):
     with ExitStack() as stack:
-        yield TriedSite(stack, tmp_path, with_calico=True)
+        site = TriedSite(stack, tmp_path, with_calico=True)
+        site.fleet = DrivenFleet(tmp_path, site.fleet.nodes)
+        yield site
 
 
 def test_a_connection_that_a_sysctl_repairs_is_shown_as_that(site):
@@ -158,7 +159,7 @@ def test_a_connection_that_a_sysctl_repairs_is_shown_as_that(site):
              prerequisites_br_netfilter=False, prerequisites_route_localnet="never", node_persistence=False,
              prerequisites_sysctl_file=f"{site.fleet.folder}/{{{{ inventory_hostname }}}}.conf")
     site.fleet.nodes["node2"].exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
-    output = " ".join(site.run("role", "--check").ok().stdout.partition("Summarise the changes")[2].split())
+    output = site.run("role", "--check").ok().flat
     assert "~ sysctl net.ipv4.ip_forward: 0 → 1 node2 the run repairs the expectation pods to shop/db" in output
 
 
@@ -169,6 +170,7 @@ def test_a_review_fails_if_the_strategy_would_stop_its_write(site):
     assert "To write exactly this" not in run.stdout
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("expect", [[], [{"from": "pods", "to": "shop/db"}]], ids=["alone", "judged"])
 def test_an_export_that_one_node_proves_old_is_written_nowhere(site, expect):
     def export_pod_on(number):
