@@ -125,11 +125,10 @@ def test_the_result_of_a_random_history_agrees_with_the_nodes(site, seed):
     ("apply", ("node3", 2, "is lost"), "node3 has failed in the same batch")])
 def test_both_nodes_of_a_floating_ip_stay_old_if_one_fails(calico_site, way, fault, reason):
     site, floating = calico_site, {"external": "203.0.113.7"}
-    site.services["db"].endpoints, endpoints = [*pods(1)], site.services["db"].endpoints
     site.options["floating_ip"]["mappings"] = [{**floating, "internal": pods(1)[0]}]
     site.write_unprotected()
     before = site.fleet.saves()
-    site.options["floating_ip"]["mappings"], site.services["db"].endpoints = [], endpoints
+    site.options["floating_ip"]["mappings"] = []
     site.set([DB], {"node3": {"calico_nat_floating_ip_mappings": [{**floating, "internal": pods(3)[0]}]}})
     run = site.run(way, "--limit", "node1,node3", "--forks=1", **Fault(*fault).hooks).failed(reason)
     assert site.fleet.saves() == before and "on no node" not in run.flat and not site.has_guards()
