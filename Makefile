@@ -44,14 +44,14 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport PYTHONUNBUFFERED
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test slow slow-sample test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
+.PHONY: help demo test slow test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Review, apply and roll back a change on two simulated nodes. Needs root"
 	@echo "make test       Run before each commit: fast checks, and tests on the real kernel. Needs root"
 	@echo "                Run one area: AREA=write, change, follow or diagnose"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
-	@echo "                Run some: AREA=write,change. \"make slow-sample\" runs those of CI"
+	@echo "                Run some: AREA=write,change"
 	@echo "make lint       Run all static checks: style, types, documentation. Run some: CHECKS=fast,slow,scenarios"
 	@echo "make test-all   Run what a release needs besides .ci/run. It resumes. Hours, needs root and micromamba"
 	@echo "                Run some: PARTS=scenarios,platforms,mutations,lab,versions"
@@ -93,10 +93,6 @@ test:
 slow:
 	@$(TOP)/tests/tools/setup.sh slow
 	@$(TOP)/tests/tools/check.sh slow $(AREA)
-
-slow-sample:
-	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/tests/tools/check.sh sample $(AREA)
 
 test-all:
 	@$(TOP)/.ci/run all $(subst $(COMMA), ,$(PARTS))

@@ -37,11 +37,6 @@ def tmp_path(tmp_path: Path, pytestconfig: pytest.Config) -> Generator[Path]:
         tmp_path.mkdir(exist_ok=True)
 
 
-@pytest.fixture(scope="session", autouse=True)
-def _cached_templates(tmp_path_factory: pytest.TempPathFactory) -> None:
-    preloading.cache_templates(tmp_path_factory.getbasetemp() / "templates")
-
-
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Give ``make fuzz`` its time."""
     if LONG:
@@ -51,14 +46,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Let the plays of writing and reviewing share their imports."""
-    has_many_plays = item.nodeid.startswith(("tests/integration/write/", "tests/integration/change/", "tests/upgrade/"))
-    preloading.is_allowed = preloading.HAS_PATCHES and has_many_plays and not item.get_closest_marker("new_processes")
+    """Let the agents in the tests of writing and reviewing start quickly. Plays run as they do for users."""
+    has_many_agents = item.nodeid.startswith(("tests/integration/write/", "tests/integration/change/",
+                                              "tests/upgrade/"))
+    preloading.is_allowed = has_many_agents and not item.get_closest_marker("play")
     # For the programs that a test starts by itself.
-    os.environ.pop("TEST_PYTHON_SERVER", None)
-    os.environ["PYTHONPATH"] = preloading.PACKAGES
-    if has_many_plays:
-        os.environ.update(preloading.node_environment(preloading.is_allowed))
+    os.environ["PYTHONPATH"] = preloading.WITH_CACHE if preloading.is_allowed else preloading.PACKAGES
 
 
 def pytest_collection_finish() -> None:

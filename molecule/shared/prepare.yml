@@ -9,7 +9,6 @@
         cmd: cat >"$(readlink -f /usr/lib/python3.*/sitecustomize.py)"
         stdin: "{{ lookup('ansible.builtin.file', scenario_directory ~ '/../../tests/support/site/compile_cache.py') }}"
       changed_when: true
-      when: not lookup('ansible.builtin.env', 'NODENET_NO_PATCHES')
 
     # Each host evaluates its own variables.
     - name: Describe the network of this host

@@ -59,7 +59,7 @@ def _varied_sample(cases: list[pytest.Function], size: int) -> list[pytest.Funct
 def modules_without_forks(request: pytest.FixtureRequest) -> Iterator[None]:
     """Run modules in this process, unless the test can patch or kill them."""
     can_disturb = {"monkeypatch", "shims"}.intersection(request.fixturenames)
-    Node.shares_process = not can_disturb and not request.node.get_closest_marker("new_processes")
+    Node.shares_process = not can_disturb
     yield
     Node.shares_process = False
 

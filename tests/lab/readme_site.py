@@ -26,7 +26,6 @@ from lab.network import NUMBERS, node_address, server_address
 from lab.nodes import add_kubelet_chains, set_up_node
 from lab.pages import follow_blocks, type_commands
 from lab.proxy import KubeProxy
-from support.harness import preloading
 from support.harness.first_steps import CALICO
 from support.harness.playbooks import PlaybookRun
 from support.harness.systemd_machine import systemd_machine
@@ -60,8 +59,6 @@ class ReadmeSite(Lab):
         self._folder = folder
         # There are more than a hundred plays.
         self.ctl.environment["ANSIBLE_GATHERING"] = "explicit"
-        if preloading.HAS_PATCHES:
-            self.ctl.environment["PYTHONPATH"] = str(preloading.SITE)
         self._power = {number: cleanup.enter_context(ExitStack()) for number in NUMBERS}
         cleanup.enter_context(run_server(self.network["client"], "outside", objects.SERVER_PORT))
         for namespace in ("shop", "mail"):

@@ -5,12 +5,11 @@
 #   check.sh demo           the demo
 #   check.sh test [AREAS]   the fast static checks, and the tests that are not marked as slow. AREAS: like write,change
 #   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests
-#   check.sh sample [AREAS] only those slow tests that CI runs
 #
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
 
-what=${1:?usage: check.sh lint|demo|test|slow|sample}
+what=${1:?usage: check.sh lint|demo|test|slow}
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 : "${VENV:?use make}" "${ANSIBLE_COLLECTIONS_PATH:?use make}"
 cd "$top"
@@ -137,16 +136,10 @@ case $what in
         select_areas "${@:2}"
         section 'the playbook demo, with the built and installed collection'
         install_collection
-        PYTHONPATH=$top/tests/support/site ANSIBLE_CALLBACK_RESULT_FORMAT=yaml ANSIBLE_LOCALHOST_WARNING=false \
-            as_user ansible-playbook \
+        ANSIBLE_CALLBACK_RESULT_FORMAT=yaml ANSIBLE_LOCALHOST_WARNING=false as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
         section 'pytest: slow tests'
         run_pytest $(($(nproc) + 2)) -m slow tests
-        ;;
-    sample)
-        select_areas "${@:2}"
-        section 'pytest: the slow tests of CI'
-        run_pytest $(($(nproc) + 2)) --sample -m slow tests
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

@@ -54,9 +54,9 @@ def failed_step(scenario: str, checkout: Path) -> str | None:
 
 
 def failed_test(mutations: list[Mutation], checkout: Path) -> str | None:
-    """Run those cases of the tests of these faults that CI runs, and return the first that fails, or None."""
+    """Run the tests of these faults, and return the first that fails, or None."""
     tests = sorted({f"{mutation['tests']}::{mutation['test']}" for mutation in mutations})
-    code = run(["pytest", "-q", "-x", "--sample", *tests], checkout)
+    code = run(["pytest", "-q", "-x", *tests], checkout)
     if code == 1:
         return re.findall(r"^(?:FAILED|ERROR) (\S+)", log(checkout).read_text(), re.MULTILINE)[0]
     if code != 0:

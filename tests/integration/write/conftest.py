@@ -16,9 +16,9 @@ from support.harness.node import Node
 
 @pytest.fixture(autouse=True)
 def _modules_without_forks(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Run modules in this process, unless the test can patch or kill them."""
+    """Run modules in this process, unless the test can patch or kill them, or is about their processes."""
     can_disturb = {"monkeypatch", "shims"}.intersection(request.fixturenames)
-    Node.shares_process = not can_disturb and not request.node.get_closest_marker("new_processes")
+    Node.shares_process = not can_disturb and request.path.parent.name != "execution"
     yield
     Node.shares_process = False
 

@@ -131,5 +131,6 @@ class LifeController:
         """Kill Ansible and its workers, which have sessions of their own."""
         for process in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
-                if (process / "cwd").readlink() == self.folder and b"ansible_cli" in (process / "cmdline").read_bytes():
+                is_ansible = b"ansible-playbook" in (process / "cmdline").read_bytes()
+                if is_ansible and (process / "cwd").readlink() == self.folder:
                     os.kill(int(process.name), signal.SIGKILL)

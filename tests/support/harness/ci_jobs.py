@@ -15,7 +15,6 @@ from typing import NamedTuple
 import yaml
 
 from support.drivers.role import driven_command
-from support.harness import preloading
 from support.samples.user_repository import write_files
 
 FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
@@ -112,10 +111,8 @@ class Job:
         for link, target in links.items():
             link.parent.mkdir(parents=True, exist_ok=True)
             link.symlink_to(target)
-        python = {"PYTHONPATH": f"{packages}:{sysconfig.get_path('purelib')}"}
-        if preloading.is_allowed:
-            python = preloading.node_environment(True, python["PYTHONPATH"])
-        return {**python, "PIP_NO_INDEX": "1", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false"}
+        return {"PYTHONPATH": f"{packages}:{sysconfig.get_path('purelib')}", "PIP_NO_INDEX": "1",
+                "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false"}
 
 
 def _expanded(text: str) -> str:

@@ -104,7 +104,7 @@ def _run(blocks: list[PageBlock], folder: Path) -> dict[int, str]:
     script = ["set -e", "mount -t tmpfs -o mode=755 tmpfs /run",
               *(_commands(block, logs / str(number)) for number, block in enumerate(blocks))]
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ANSIBLE_")}
-    environment |= {"HOME": str(home), "LC_ALL": "C.UTF-8", **preloading.node_environment(preloading.is_allowed),
+    environment |= {"HOME": str(home), "LC_ALL": "C.UTF-8", "PYTHONPATH": preloading.PACKAGES,
                     "PATH": f"{sys.prefix}/bin:{os.environ['PATH']}:/usr/sbin:/sbin"}
     shell = subprocess.run([*_ISOLATED, "bash", "-c", "\n".join(script)], cwd=work, env=environment, check=False,
                            stdin=subprocess.DEVNULL, capture_output=True, text=True)

@@ -1,14 +1,13 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A server that runs the modules of a test's plays in forks of one process, which has imported the code for nodes.
+"""A server that runs the commands of ``Agent.run`` in forks of one process, which has imported the node agent.
 
-A new Python spends two thirds of a module's time on imports. So the Python that Ansible starts on a test node only
-connects to this server (``site/sitecustomize.py``). A fork takes its namespaces, environment, directory and standard
-streams, runs Ansible's unchanged script, and returns the exit code. If one of the two is killed, the other ends too.
+A new Python spends two thirds of a command's time on imports. So the Python that ``Agent.run`` starts only connects to
+this server (``site/sitecustomize.py``). A fork takes its namespaces, environment, directory and standard streams, runs
+the command, and returns the exit code. If one of the two is killed, the other ends too.
 
-A Python with another path, privileges or limits runs its script itself. So does each one in a test with the marker
-``new_processes``, and in Molecule and the lab. ``Agent.run`` uses the server in the same way.
+A Python with another archive, path, privileges or limits runs its command itself.
 """
 
 from __future__ import annotations
@@ -21,7 +20,6 @@ import gc
 import importlib
 import os
 import re
-import runpy
 import select
 import signal
 import socket
@@ -34,7 +32,6 @@ from pathlib import Path
 
 def serve(listener: socket.socket, archive: bytes) -> None:
     """Answer clients until standard input is closed."""
-    _import_ansible()
     _import_archive(archive)
     gc.freeze()
     signal.signal(signal.SIGCHLD, _reap)
@@ -56,34 +53,14 @@ def _reap(*_arguments: object) -> None:
             pass
 
 
-def _import_ansible() -> None:
-    importlib.import_module("ansible.module_utils.basic")
-    # ansible-core 2.18 lacks these.
-    for name in ("_ansiballz._loader", "_json._profiles._module_legacy_c2m", "_json._profiles._module_legacy_m2c"):
-        with contextlib.suppress(ImportError):
-            importlib.import_module(f"ansible.module_utils._internal.{name}")
-
-
 def _import_archive(data: bytes) -> None:
-    """Import all files of the archive, and let the module ``_run_code`` find them if it is asked for this archive."""
-    from ansible_collections.metal.nodenet.plugins.module_utils import code_archive, kept_code
+    from ansible_collections.metal.nodenet.plugins.module_utils.code_archive import CodeArchive
 
-    archive = code_archive.CodeArchive(data)
+    archive = CodeArchive(data)
     archive.install()
-    modules = {name: importlib.import_module(name) for name in archive._paths}
+    for name in archive._paths:
+        importlib.import_module(name)
     sys.meta_path.remove(archive)
-    archive.bytecode.clear()
-    own_hash = archive.sha256
-    install, read_archive, read_bytecode = type(archive).install, kept_code.read_archive, kept_code.read_bytecode
-
-    def install_imported(requested) -> None:
-        install(requested)
-        if requested.data == data:
-            sys.modules.update(modules)
-
-    code_archive.CodeArchive.install = install_imported
-    kept_code.read_archive = lambda sha256: archive if sha256 == own_hash else read_archive(sha256)
-    kept_code.read_bytecode = lambda sha256: {} if sha256 == own_hash else read_bytecode(sha256)
 
 
 def _answer(client: socket.socket, archive: bytes) -> None:
@@ -92,7 +69,7 @@ def _answer(client: socket.socket, archive: bytes) -> None:
     message, streams, _flags, _address = socket.recv_fds(client, 65536, 3)
     process = Path(f"/proc/{pid}")
     sys.argv[:] = os.fsdecode(message).split("\0")[:-1]
-    is_other_agent = sys.argv[0].endswith(".pyz") and Path(sys.argv[0]).read_bytes() != archive
+    is_other_agent = Path(sys.argv[0]).read_bytes() != archive
     if is_other_agent or _restrictions(process) != _restrictions(Path("/proc/self")):
         client.sendall(b"refused")
         return
@@ -103,7 +80,7 @@ def _answer(client: socket.socket, archive: bytes) -> None:
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
         os.close(stream)
-    code = _run_script(sys.argv[0])
+    code = _run_command()
     atexit._run_exitfuncs()
     sys.stdout.flush()
     sys.stderr.flush()
@@ -139,24 +116,10 @@ def _take_surroundings(process: Path) -> None:
         os._exit(0)
 
 
-def _run_module(path: str) -> None:
-    source = Path(path).read_bytes() if path else sys.stdin.buffer.read()
-    if b"metal.nodenet.plugins.modules._run_code" not in source:
-        # Other modules may need files that only their own zip file has.
-        for name in [name for name in sys.modules if name.startswith("ansible")]:
-            del sys.modules[name]
-    if path:
-        runpy.run_path(path, run_name="__main__")
-    else:
-        exec(compile(source, "<stdin>", "exec", dont_inherit=True), {"__name__": "__main__"})
-
-
-def _run_script(path: str) -> int:
-    """Run a file, or standard input if the path is empty. Return the exit code."""
+def _run_command() -> int:
+    """Return the exit code of the agent."""
     try:
-        if path.endswith(".pyz"):
-            sys.exit(sys.modules["nodenet.module_utils.commands.cli"].main())
-        _run_module(path)
+        sys.exit(sys.modules["nodenet.module_utils.commands.cli"].main())
     except SystemExit as stop:
         if not isinstance(stop.code, str):
             return stop.code or 0
@@ -165,7 +128,6 @@ def _run_script(path: str) -> int:
     except Exception:
         traceback.print_exc()
         return 1
-    return 0
 
 
 if __name__ == "__main__":

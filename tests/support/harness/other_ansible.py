@@ -16,7 +16,6 @@ import yaml
 
 from support.harness.fleet import TOP
 from support.harness.playbooks import PlaybookRun
-from support.harness.preloading import node_environment
 
 OLDEST = re.search(r"\d+\.\d+", yaml.safe_load((TOP / "meta/runtime.yml").read_text())["requires_ansible"])[0]
 
@@ -28,6 +27,6 @@ def run_with(version: str, folder: Path, program: str, *arguments: str, namespac
                               stdout=subprocess.PIPE).stdout.strip()
     enter = ["nsenter", f"--net=/run/netns/{namespace}"] if namespace else []
     done = subprocess.run([*enter, sys.executable, f"{packages}/bin/{program}", *arguments], cwd=folder, text=True,
-                          env={**os.environ, **(environment or {}), **node_environment(False, packages)},
+                          env={**os.environ, **(environment or {}), "PYTHONPATH": packages},
                           stdin=subprocess.DEVNULL, capture_output=True, check=False)
     return PlaybookRun(done.returncode, done.stdout, done.stderr)

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Which tests pytest and CI run: areas, the sample, and the fast tests of the guarantees."""
+"""Which tests pytest and CI run: areas, the steps of CI, and the fast tests of the guarantees."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _WRITE, _DIAGNOSE = "tests/integration/write/test_a.py", "tests/integration/diag
 
 def _pytest(top: Path, files: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
     """Run pytest with the plugin, on a checkout that has only these files."""
-    for path, text in {"pytest.ini": "[pytest]\nmarkers =\n slow\n play\n ci\n sampled\n guarantee\n", **files}.items():
+    for path, text in {"pytest.ini": "[pytest]\nmarkers =\n slow\n play\n guarantee\n", **files}.items():
         (top / path).parent.mkdir(parents=True, exist_ok=True)
         (top / path).write_text(text)
     environment = {**os.environ, "PYTHONPATH": str(TOP / "tests"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
@@ -41,36 +41,11 @@ def test_an_area_has_its_own_tests_and_those_of_all_areas(tmp_path) -> None:
     assert files == {_WRITE, "tests/upgrade/test_c.py"}
 
 
-def test_the_sample_has_each_function_that_writes_all_upgrades_and_only_the_marked_plays(tmp_path) -> None:
-    text = "import pytest\n" + "".join(
-        f"@pytest.mark.{marker}\n@pytest.mark.parametrize('number', [0, {case}])\ndef test_{name}(number): pass\n"
-        for name, marker, case in (("slow", "slow", 1), ("partly_fast", "sampled(every=2)", 1),
-                                   ("marked", "play", "pytest.param(1, marks=pytest.mark.ci)"), ("play", "play", 1)))
-    files = dict.fromkeys([_WRITE, _DIAGNOSE, "tests/upgrade/test_c.py"], text)
-    listing = _pytest(tmp_path, files, "--collect-only", "--sample", "-m", "slow").stdout
-    assert {path: re.findall(f"{path}::test_(.*)", listing) for path in files} == {
-        _WRITE: ["slow[0]", "marked[1]"], _DIAGNOSE: ["marked[1]"],
-        "tests/upgrade/test_c.py": ["slow[0]", "slow[1]", "partly_fast[1]", "marked[0]", "marked[1]",
-                                    "play[0]", "play[1]"]}
-
-
-def test_the_sample_has_every_fourth_slow_recording(tmp_path) -> None:
-    text = "import pytest\n@pytest.mark.slow\n@pytest.mark.parametrize('number', range(6))\ndef test_a(number): pass\n"
-    listing = _pytest(tmp_path, {"tests/conformance/test_d.py": text}, "--collect-only", "--sample").stdout
-    assert re.findall("::test_(.*)", listing) == ["a[0]", "a[4]"]
-
-
-@pytest.mark.parametrize("switch", ["", "1"])
-def test_one_switch_turns_the_patches_off(tmp_path, switch) -> None:
-    script = f"""
-import pathlib, jinja2, zipimport
-from support.harness import preloading
-preloading.cache_templates(pathlib.Path("{tmp_path}/templates"))
-print(*(function.__module__ for function in (compile, zipimport._compile_source, jinja2.Environment.compile)))"""
-    environment = {**os.environ, "PYTHONPATH": f"{TOP}/tests:{TOP}/tests/support/site", "NODENET_NO_PATCHES": switch}
-    assert subprocess.check_output([sys.executable, "-c", script], env=environment, text=True) == (
-        "builtins zipimport jinja2.environment\n" if switch
-        else "compile_cache compile_cache support.harness.preloading\n")
+def test_plays_and_cases_on_the_legacy_backend_are_slow(tmp_path) -> None:
+    text = ("import pytest\n@pytest.mark.play\ndef test_play(): pass\n@pytest.mark.guarantee(1)\n"
+            "@pytest.mark.parametrize('backend', ['nft', 'legacy'])\ndef test_both(backend): pass\n")
+    listing = _pytest(tmp_path, {_WRITE: text}, "--collect-only", "-m", "slow").stdout
+    assert re.findall("::test_(.*)", listing) == ["play", "both[legacy]"]
 
 
 def test_the_test_of_a_guarantee_cannot_be_slow(tmp_path) -> None:
@@ -136,10 +111,10 @@ def _listed(*arguments: str) -> list[str]:
 
 def test_each_run_of_ci_has_all_its_commands(checkout) -> None:
     assert _ci(checkout) == _ci(checkout) == (0, _listed())
-    assert {"test", "slow-sample", "lint CHECKS=slow", "demo", "molecule SCENARIO=floating_ip"} <= {*_listed()}
+    assert {"test", "slow", "lint CHECKS=slow", "demo", "molecule SCENARIO=floating_ip"} <= {*_listed()}
 
 
-@pytest.mark.parametrize("failing", ["slow-sample", "demo", "lint CHECKS=slow"])
+@pytest.mark.parametrize("failing", ["slow", "demo", "lint CHECKS=slow"])
 def test_ci_fails_if_a_step_fails(checkout, failing) -> None:
     assert _ci(checkout, failing=failing) == (1, _listed())
 

@@ -125,14 +125,13 @@ def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shi
 @pytest.mark.parametrize("part", [3, 0, 1, 2, 4, 5, 6, 7])
 @pytest.mark.slow
 @pytest.mark.seeded(cases=2)
-@pytest.mark.new_processes
 def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
     """Kill the whole process group of the rollback. No timer is left."""
     old = prepare(agent, LARGE_OLD)
     configurations = applied(agent)
     agent.armed()
     change(agent, LARGE_NEW)
-    group = start(lambda: agent.run("roll-back", "--run", "run-1"))
+    group = start(lambda: subprocess.run(agent.command("roll-back", "--run", "run-1"), check=False))
     kill(group, part * 0.1 + random.Random(part).random() * 0.1)
     agent.ok("restore")
     assert everything(agent.node) == old

@@ -21,7 +21,6 @@ from support.drivers.role import DrivenFleet
 from support.generators.list_options import LIST_OPTIONS, VALUES, is_refused
 from support.harness.fleet import TOP, cluster, make_nodes
 from support.harness.playbooks import PlaybookRun
-from support.harness.preloading import node_environment
 from support.samples.builders import endpoint_slice, service
 from support.samples.user_repository import write_files
 
@@ -120,7 +119,7 @@ def run_with(version, fleet, *arguments):
     packages = subprocess.run([sys.executable, TOP / "tests/tools/other_ansible.py", version], check=True, text=True,
                               stdout=subprocess.PIPE).stdout.strip()
     done = subprocess.run([sys.executable, f"{packages}/bin/ansible-playbook", "-i", "inventory.yml", *arguments],
-                          env={**os.environ, **node_environment(False, packages), "ANSIBLE_PIPELINING": "true"},
+                          env={**os.environ, "PYTHONPATH": packages, "ANSIBLE_PIPELINING": "true"},
                           cwd=fleet.folder, text=True, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 

@@ -12,7 +12,6 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from support.harness.preloading import node_environment
 
 pytestmark = pytest.mark.play
 TOP = Path(__file__).parents[4]
@@ -38,7 +37,7 @@ def test_a_probe_task_rolls_back_without_the_diagnosis_with_another_strategy_and
     # Ansible reads the path of the collections only once, so this needs a new process.
     settings = {"ANSIBLE_COLLECTIONS_PATH": f"{tmp_path}/collections:{os.environ['ANSIBLE_COLLECTIONS_PATH']}",
                 "ANSIBLE_STRATEGY": "free", "ANSIBLE_STDOUT_CALLBACK": "ansible.posix.json", "ANSIBLE_PIPELINING": "1",
-                "TMPDIR": str(tmp_path / "tmp"), **node_environment(is_preloaded=False)}
+                "TMPDIR": str(tmp_path / "tmp")}
     done = subprocess.run(
         ["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply", "-e", "nodenet_probe_tasks=own.yml"],
         cwd=tmp_path, env={**os.environ, **settings}, stdin=subprocess.DEVNULL, capture_output=True, text=True,

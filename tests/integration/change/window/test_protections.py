@@ -10,7 +10,6 @@ import subprocess
 
 import pytest
 from fuzz.budget import sample_size
-from support.harness import preloading
 from support.networks.reviewed_site import HOSTS
 
 GATE = {"node_refuse": ["losses"]}
@@ -183,12 +182,10 @@ def test_a_rollback_after_a_refusal_changes_nothing(make_site):
 
 
 @pytest.mark.play
-@pytest.mark.new_processes
 @pytest.mark.seeded
 @pytest.mark.parametrize("way", ["free", "serial"][:sample_size(1, 2)])
 def test_a_real_play_with_another_order_of_sets_writes_the_plan(make_site, monkeypatch, way):
     """Only ``free`` needs hosts that run at the same time."""
-    monkeypatch.setattr(preloading, "HAS_PATCHES", False)
     site = make_site(way)
     site.export(pod=6, without=["shop/cart"])
     site.set(kube_nat_nodeport_addresses=["192.0.2.0/24", "2001:db8::/64"], **GATE)

@@ -12,8 +12,6 @@ import subprocess
 import pytest
 from support.harness.fleet import TOP, Fleet
 
-pytestmark = pytest.mark.new_processes
-
 MODULES = sorted({path.stem for path in (TOP / "plugins/modules").glob("*.py")} - {"_run_code", "_ask_resident"})
 
 

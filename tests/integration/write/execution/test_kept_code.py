@@ -27,8 +27,6 @@ from support.harness.agent import read_only
 from support.harness.fleet import TOP, cluster
 from support.harness.node import node
 
-pytestmark = pytest.mark.new_processes
-
 
 @pytest.fixture
 def host():

@@ -1,55 +1,26 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A fork of ``support/harness/node_python.py`` behaves like the new Python that it replaces in the plays of tests."""
+"""A fork of ``support/harness/node_python.py`` behaves like the new Python that it replaces in ``Agent.run``."""
 
 from __future__ import annotations
 
-import os
 import subprocess
-import sys
 
 import pytest
-from support.harness.preloading import HAS_PATCHES, node_environment
 
-pytestmark = pytest.mark.skipif(not HAS_PATCHES, reason="these are the tests of a patch")
-IS_FORK = "import sys; print('nodenet' in sys.modules, flush=True)\n"
-
-
-def start(node, is_preloaded, *wrapper, **options):
-    return subprocess.Popen(["ip", "netns", "exec", node.name, *wrapper, sys.executable], text=True, **options,
-                            env={**os.environ, **node_environment(is_preloaded), "GIVEN": "a=b"},
-                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+#: With it, Python prints the modules that it imports.
+SHOW_IMPORTS = {"PYTHONPROFILEIMPORTTIME": "1"}
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("end", ["", "sys.exit(3)", "sys.exit('text')", "1 / 0", "os.kill(os.getpid(), 9)"])
-def test_surroundings_output_and_exit_code_are_the_same(nft_node, tmp_path, end):
-    script = IS_FORK + ("import os; print(os.readlink('/proc/self/ns/net'), sorted(os.listdir('/sys/class/net')), "
-                        f"os.getcwd(), os.environ['GIVEN'], flush=True)\n{end}")
-    results = []
-    for is_preloaded in (False, True):
-        process = start(nft_node, is_preloaded, cwd=tmp_path)
-        stdout, stderr = process.communicate(script, timeout=120)
-        is_fork, surroundings = stdout.splitlines()
-        assert is_fork == str(is_preloaded)
-        results.append((process.returncode, surroundings, stderr.splitlines()[-1:]))
-    assert results[0] == results[1]
+@pytest.mark.parametrize("command", ["status", "unknown"])
+def test_output_and_exit_code_are_the_same(nft_agent, command):
+    new = subprocess.run(nft_agent.command(command), capture_output=True, text=True, check=False)
+    fork = nft_agent.run(command)
+    assert (fork.returncode, fork.stdout, fork.stderr) == (new.returncode, new.stdout, new.stderr)
 
 
-def test_the_fork_sees_the_processes_of_its_client(nft_node):
-    process = start(nft_node, True, "unshare", "--pid", "--fork", "--mount-proc")
-    script = f"{IS_FORK}import os; print(os.getpid(), *filter(str.isdigit, os.listdir('/proc')))"
-    assert process.communicate(script, timeout=120)[0] == "True\n2 1 2\n"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("wrapper", ["prlimit --nofile=99", "setpriv --bounding-set=-net_admin", "unshare --uts"])
-def test_a_restricted_python_runs_its_script_itself(nft_node, wrapper):
-    assert start(nft_node, True, *wrapper.split()).communicate(IS_FORK, timeout=120)[0] == "False\n"
-
-
-def test_the_fork_ends_with_its_client(nft_node):
-    process = start(nft_node, True)
-    script = f"{IS_FORK}import os, time; os.kill({process.pid}, 9); time.sleep(60); print('still running')"
-    assert process.communicate(script, timeout=120)[0] == "True\n"
+def test_only_another_archive_is_imported_again(nft_agent):
+    assert "commands.cli" not in nft_agent.run("status", environment=SHOW_IMPORTS).stderr
+    nft_agent.sent.write_bytes(b"#!python3\n" + nft_agent.sent.read_bytes())
+    assert "commands.cli" in nft_agent.run("status", environment=SHOW_IMPORTS).stderr

@@ -18,8 +18,7 @@ from live.binaries import binary
 from support.drivers.role import DrivenFleet
 from support.harness.fleet import cluster, make_nodes
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba"),
-              pytest.mark.new_processes]
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba")]
 RHEL_8, UBUNTU_20 = "3.6.15", "3.8.20"
 RELEASES = {RHEL_8: 'ID="rocky"\nID_LIKE="rhel centos fedora"\nVERSION_ID="8.10"\n',
             UBUNTU_20: 'ID=ubuntu\nID_LIKE=debian\nVERSION_ID="20.04"\n'}

@@ -23,8 +23,6 @@ from support.harness.fleet import TOP, Fleet, cluster
 from support.harness.node import node
 from support.harness.waiting import wait_until
 
-pytestmark = pytest.mark.new_processes
-
 #: Does what Ansible's wrapper does: it imports Ansible from a zip file, which it deletes at the end.
 START = """import os, sys, time
 path, speed = sys.argv[1], float(sys.argv[2])

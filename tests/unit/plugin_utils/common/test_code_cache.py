@@ -39,7 +39,7 @@ def replace_unnoticed(path: Path, text: str) -> None:
 
 
 def test_only_the_first_run_compiles(tmp_path):
-    environment = {**os.environ, "ANSIBLE_HOME": str(tmp_path), "NODENET_NO_PATCHES": "1"}
+    environment = {**os.environ, "ANSIBLE_HOME": str(tmp_path)}
     outputs = [subprocess.run([sys.executable, "-c", PRINT_COMPILED], env=environment, capture_output=True, text=True,
                               check=True).stdout for _run in range(2)]
     assert ["module_utils/messages.py" in output for output in outputs] == [True, False]
