@@ -21,7 +21,7 @@ from support.fakes.cluster_api import ClusterApi
 from support.fakes.foreign import foreign_part, load_foreign
 from support.generators.some_cases import some_cases
 from support.harness.agent import Agent
-from support.harness.follower import apply_cluster, followed_cluster, follower, write_options
+from support.harness.follower import followed_cluster, follower, write_options
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 SERVICES, SLICES = "/api/v1/services", "/apis/discovery.k8s.io/v1/endpointslices"
@@ -163,15 +163,14 @@ def test_without_the_api_the_rules_stay(agent: Agent, api: ClusterApi, tmp_path:
 
 
 @pytest.mark.slow
-def test_rules_of_an_older_cluster_file_are_corrected(agent: Agent, api: ClusterApi) -> None:
+def test_rules_of_older_objects_are_corrected(agent: Agent, api: ClusterApi) -> None:
+    older = agent.node.save("ipv4")
     with follower(agent) as program:
         api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
         program.wait_until_current(api)
         current = rules(agent)
         with program.paused():
-            # Otherwise the run would use the saved objects.
-            (agent.folder / "follow/followed.json").unlink(missing_ok=True)
-            apply_cluster(agent, CLUSTER)
+            agent.node.load("ipv4", older, flush=True)
             assert rules(agent) != current
         program.wait(lambda: rules(agent) == current)
 

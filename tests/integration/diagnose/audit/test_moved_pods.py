@@ -9,10 +9,6 @@ import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_audit as command
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.follower import (
-    FollowerFault,
-    FollowerHealth,
-)
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, node_audit
 from support.drivers.audits import alarms
 from support.networks.tried_site import routed_pod
@@ -22,19 +18,17 @@ pytestmark = pytest.mark.slow
 EXTERNAL, OLD, NEW = "198.51.100.10", "10.244.1.30", "10.244.1.31"
 
 
-@pytest.mark.parametrize(("rule", "pod", "fault", "is_excused"), [
-    (NEW, NEW, FollowerFault.NONE, True), (None, NEW, FollowerFault.NONE, True),
-    (None, OLD, FollowerFault.NONE, False), (None, NEW, FollowerFault.STOPPED, False),
-    ("10.244.1.99", NEW, FollowerFault.NONE, False)],
-    ids=["new-address", "other-node", "rule-deleted", "follower-stopped", "rule-edited"])
-def test_only_a_working_follower_explains_the_rule(nft_node, monkeypatch, rule, pod, fault, is_excused):
+@pytest.mark.parametrize(("rule", "pod", "has_drift", "codes"), [
+    (NEW, NEW, False, ["not-compared"]), (None, NEW, False, []), (None, OLD, True, None),
+    ("10.244.1.99", NEW, True, None)], ids=["new-address", "other-node", "rule-deleted", "rule-edited"])
+def test_the_pods_of_the_node_decide_whether_a_rule_has_drifted(nft_node, rule, pod, has_drift, codes):
+    """The export has the pod at its old address."""
     options = {"node_name": "node1", "families": ["ipv4"]}
     nft_node.ip("route", "add", "default", "via", "192.0.2.1")
     nft_node.exec("sysctl", "-w", "net.ipv4.ip_forward=1")
     written = nft_node.module(module=floating_ip, mappings=[{"external": EXTERNAL, "internal": rule}] if rule else [],
                               **options)
     assert not written.get("failed"), written
-    monkeypatch.setattr(command, "read_follower", lambda *_arguments: FollowerHealth(fault, replaces_proxy=False))
     params = ArgumentSpecValidator(**ARGUMENTS["floating_ip"]).validate({
         **options, "state_dir": "/nonexistent", "mappings": [{"external": EXTERNAL, "endpoint": "mail/smtp-0"}],
         "named_pods": {"mail/smtp-0": ["node1", {"ipv4": OLD}, True]}, "pod_addresses": [OLD]}).validated_parameters
@@ -42,8 +36,8 @@ def test_only_a_working_follower_explains_the_rule(nft_node, monkeypatch, rule, 
         response = nft_node.run_module(node_audit, {"request": command.pack(
             command.AuditRequest({"floating_ip": params}, {}))})["response"]
     result = command.unpack(response)["modules"]["floating_ip"]
-    assert result["changed"] != is_excused, result
-    assert not is_excused or alarms(result) == {"pod-moved": [EXTERNAL]}
+    assert result["changed"] == has_drift, result
+    assert has_drift or list(alarms(result)) == codes
 
 
 def test_a_node_with_a_named_pod_returns_its_state(nft_node):
