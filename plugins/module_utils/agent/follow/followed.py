@@ -31,7 +31,7 @@ class FollowedObjects:
         self._current: tuple[list[str], Objects] = ([], {})
         self._saved: tuple[list[str], Objects] = ([], {})
         self._announced: tuple[list[str], Objects] = ([], {})
-        self._saved_at = -math.inf
+        self._saved_at, self._announced_at = -math.inf, time.time()
         self._has_failed = False
 
     def read(self, configurations: Sequence[Configuration]) -> dict[str, list[dict[str, Any]]]:
@@ -51,14 +51,14 @@ class FollowedObjects:
             return {}
 
     def changed_at(self) -> float:
-        """Return when the file was written, in seconds since 1970; 0 if it does not exist."""
+        """Return when the saved objects have arrived, in seconds since 1970; 0 if it does not exist."""
         return os.path.getmtime(self._state_dir.file(*_FILE)) if self._state_dir.exists(*_FILE) else 0
 
     def announce(self, configurations: Sequence[Configuration], objects: Objects) -> None:
         """Record that the rules will get these objects. Call this before the update, which a kill can interrupt."""
         if (announced := (_cluster_files(configurations), objects)) != self._announced:
-            self._announced = announced
-            write_runtime_file(FOLLOW_UNSAVED, {"time": time.time(), "sources": announced[0]})
+            self._announced, self._announced_at = announced, time.time()
+            write_runtime_file(FOLLOW_UNSAVED, {"time": self._announced_at, "sources": announced[0]})
 
     def note(self, configurations: Sequence[Configuration], objects: Objects, failed: Collection[str] = ()) -> None:
         """Take the objects of an update. ``failed``: the kinds whose earlier objects the rules still have."""
@@ -91,7 +91,9 @@ class FollowedObjects:
         try:
             self._state_dir.remove_unfinished(FOLLOW)
             self._state_dir.write_json({"cluster_files": files, "items": items}, *_FILE)
-        except StateError as error:
+            # Objects that a run has read since then are newer, although they were read before this write.
+            os.utime(self._state_dir.file(*_FILE), (self._announced_at, self._announced_at))
+        except (StateError, OSError) as error:
             if not self._has_failed:
                 self._log(f"warning: {error}")
             self._has_failed = True
