@@ -69,6 +69,7 @@ def test_all_modules_share_one_read(nft_node, shims):
     shims.add("iptables-save", 'echo "save $*" >> "$HERE/calls"; exec "$REAL" "$@"')
     asked = request(objects("10.244.1.5"), ARGUMENTS)
     asked.modules["egress_nat"]["entries"] = [{"from": "10.244.1.0/24", "to": ["198.51.100.10"], "address": "keep"}]
+    asked.modules["ingress_filter"]["entries"] = [{"ports": [9100], "allow": []}]
     found = ask(nft_node, asked, environment=shims.environment)["modules"]
     assert [name for name, result in found.items() if result["changed"]] == list(ARGUMENTS)
     assert [line.strip() for line in shims.log("calls") if "version" not in line] == ["save"]

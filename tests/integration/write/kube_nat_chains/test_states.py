@@ -110,7 +110,8 @@ def test_invalid_options_are_named_and_nothing_is_written(nft_node: Node, argume
                                                           words: list[str]) -> None:
     nft_node.module(**CLUSTER)
     before = nft_node.saves()
-    result = nft_node.module(**arguments)
+    slices = {"endpoint_slices": []} if arguments.get("services") else {}
+    result = nft_node.module(**{**slices, **arguments})
     assert result["failed"]
     for word in words:
         assert word in result["msg"]
