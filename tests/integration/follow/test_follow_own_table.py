@@ -99,7 +99,8 @@ def test_the_follower_restores_a_table_and_an_announcement(site):
             with program.paused():
                 site.node.exec("sh", "-c", damage)
             program.wait(lambda: "chain egress" in site.tables() and len(site.announcements()) == 3)
-            assert site.works()
+            # Each module repairs its own part.
+            program.wait(site.works)
 
 
 @pytest.mark.slow

@@ -45,7 +45,8 @@ def single(node: Node, module: ModuleType, entries: Sequence[Any] | None = None,
 
 def assert_has(node: Node, module: ModuleType, entries: Sequence[Any], **arguments: Any) -> None:
     """Assert that one task with these entries finds nothing to change."""
-    assert task(node, module, entries, check=True, allow_empty=True, **arguments)["diff"] == []
+    diff = task(node, module, entries, check=True, allow_empty=True, **arguments)["diff"]
+    assert diff == [], diff
 
 
 def flush(node: Node) -> None:

@@ -115,6 +115,9 @@ class Scenario:
         end_guard(self.agent, run_id, *states)
         if "rolled_back" in states:
             self.model = before
+        if states == ["confirmed", "rolled_back"] and before.applied:
+            # The undo of an edit writes the earlier options, also entries that Felix had deleted.
+            self.model = replace(before, rules=before.applied)
 
     def run(self, steps: int) -> None:
         events = [self.task, self.felix_deletes, self.flush, self.guarded_tasks, self.reboot]
