@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import (
     EFFECTS,
     EntryEffect,
@@ -38,6 +38,7 @@ from support.drivers.traced_reviews import Rules, audited_findings, review, rule
 from support.generators.ingress_lists import edited
 from support.harness.agent import Agent
 from support.harness.node import Result
+from support.harness.waiting import wait_until
 from support.networks.cni_checks import check_named, check_packets, entry_of, which_are_met
 from support.networks.cni_clients import CLIENT_NETWORKS, FilteredSite, draw_entries, draw_entry
 from support.networks.cni_exceptions import EXCEPTIONS
@@ -313,16 +314,25 @@ class Round:
         """
         with ExitStack() as stack:
             if services := self.site.node.pod_followers():
-                with locked(self.agent.state, None):
-                    stack.callback(_signal, services, signal.SIGCONT)
-                    # A write would wait for the end of a service that it no longer needs.
-                    is_needed = self.situation.inventory.needs_service or self.situation.ingress
-                    _signal(services, signal.SIGSTOP if is_needed else signal.SIGKILL)
+                stack.callback(_signal, services, signal.SIGCONT)
+                # A write would wait for the end of a service that it no longer needs.
+                is_needed = self.situation.inventory.needs_service or self.situation.ingress
+                wait_until(lambda: self._halt(services, signal.SIGSTOP if is_needed else signal.SIGKILL),
+                           "the service has halted without a lock")
             foreign, exception = self._foreign_rules(), self.situation.exception_wish()
             kept: list[Wish] = [exception] if exception and all(which_are_met(self.site, [exception])) else []
             yield
             assert self._foreign_rules() == foreign
             assert all(which_are_met(self.site, kept, 3)), "the exception has lost its effect"
+
+    def _halt(self, services, number) -> bool:
+        """A service that only tries to get its lock holds a part of it for a moment."""
+        with locked(self.agent.state, None):
+            _signal(services, number)
+        with suppress(LockedError), locked(self.agent.state, None, wait=1):
+            return True
+        _signal(services, signal.SIGCONT)
+        return False
 
     def _foreign_rules(self) -> dict[str, list[str]]:
         return {family: [line for line in lines if line.startswith("-A")]
