@@ -400,8 +400,13 @@ releases:
         - Roles - ``remove`` removes all that a node has stored, whatever the variables
           say. To keep a part, skip its tag in the role.
       bugfixes:
+        - Follow - a run that has read the cluster from the API writes its objects
+          beside an outdated follower, also if that follower has just saved its older
+          ones.
         - Modules - Healing restores single deleted or replaced rules in Calico's
           chains.
+        - Modules - On a node with many Services, a new pod gets its egress entry
+          and its floating IP much sooner, also while a run writes these Services.
         - Modules - The holder of an announced address tells the router again when
           another machine stops answering.
         - Modules - With nft 0.9, ``allow`` can have a network that ends at the last
@@ -411,12 +416,27 @@ releases:
           follower is stopped. Healing starts it, and a review shows that it is missing.
         - Roles - A damaged file on a node stops only its own module at boot and in
           healing. The others are restored.
+        - Roles - the result no longer says "not reached" for a node that an earlier
+          play of the command has changed.
       minor_changes:
+        - General - runs start sooner. The controller keeps the collection's bytecode
+          and the archive for nodes in ``~/.ansible/nodenet-code``, which you can
+          delete at any time.
         - Modules - A long ``allow`` list no longer delays the rule of a new pod.
+        - Roles - A review finds the pods and routes of a node once for all modules,
+          and so do the trials before a write.
         - Roles - The node agent's command ``open-filter`` ends a lockout in both
           families, until the next write of the ingress entries.
         - Roles - The tags ``ingress`` and ``egress`` select these entries. No tag
           writes a floating IP without its filter.
+        - Roles - a write is faster. A node with changes keeps the collection's code
+          in one root process until it has had no request for 30 seconds, so that
+          later steps need not load it again. Check mode and runs without changes
+          start none.
+        - Roles - all hosts that try connections for a batch do that at the same time.
+          A write has half as many tasks, and some have new names. After a failure
+          on one node, the others of its batch skip their remaining checks and roll
+          back at once.
       release_summary: A closed port stays closed, and an address stays with its pod.
         To upgrade, begin with the 1st and 2nd step below. Then follow the porting
         guide of each version after yours.
@@ -437,8 +457,14 @@ releases:
     fragments:
       - 0.16.0.yml
       - boot.yml
+      - conductor.yml
+      - follower.yml
+      - node.yml
+      - plan.yml
+      - pods.yml
       - pods.yml
       - publish.yml
       - roles.yml
       - service.yml
-    release_date: '2027-01-09'
+      - start.yml
+    release_date: '2027-01-10'
