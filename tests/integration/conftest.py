@@ -5,15 +5,12 @@
 
 from __future__ import annotations
 
-import random
-from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
 import pytest
-from fuzz.budget import sample_size
 from support.fakes.shims import Shims
 from support.generators.random_rules import INTERFACES
 from support.harness.agent import Agent
@@ -29,30 +26,6 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     for fixture, values in (("kube_node", backends), ("proxy_node", [*backends, "nftables mode"])):
         if fixture in metafunc.fixturenames and fixture not in chosen_by_test:
             metafunc.parametrize(fixture, values, indirect=True)
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Keep N cases of each test with the marker ``seeded(cases=N)``. ``make fuzz`` runs all."""
-    cases_of = defaultdict(list)
-    for item in items:
-        if any("cases" in marker.kwargs for marker in item.iter_markers("seeded")):
-            cases_of[item.function].append(item)
-    left_out = set()
-    for cases in cases_of.values():
-        size = sample_size(cases[0].get_closest_marker("seeded").kwargs["cases"], len(cases))
-        left_out.update(set(cases).difference(_varied_sample(cases, size)))
-    items[:] = [item for item in items if item not in left_out]
-
-
-def _varied_sample(cases: list[pytest.Function], size: int) -> list[pytest.Function]:
-    """Return the first case, and then always the one with the most values that no chosen case has."""
-    values = {case: {(name, repr(value)) for name, value in case.callspec.params.items()} for case in cases}
-    chosen, others = cases[:1], random.Random(0).sample(cases[1:], len(cases) - 1)
-    while others and len(chosen) < size:
-        covered = set().union(*map(values.get, chosen))
-        gains = [len(values[case] - covered) for case in others]
-        chosen.append(others.pop(gains.index(max(gains))))
-    return chosen
 
 
 @pytest.fixture

@@ -6,9 +6,12 @@
 from __future__ import annotations
 
 import os
+import random
+from collections import defaultdict
 from pathlib import Path
 
 import pytest
+from fuzz.budget import sample_size
 from tools.areas import AREAS, areas_of
 
 
@@ -31,9 +34,33 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         if item.get_closest_marker("play"):
             item.add_marker(pytest.mark.slow)
     _check_guarantees(items)
+    _sample_cases(items)
     for item in items:
         if hasattr(item, "callspec") and "legacy" in item.callspec.params.values():
             item.add_marker(pytest.mark.slow)
+
+
+def _sample_cases(items: list[pytest.Item]) -> None:
+    """Keep N cases of each test with the marker ``seeded(cases=N)``. ``make fuzz`` runs all."""
+    cases_of = defaultdict(list)
+    for item in items:
+        if sizes := [marker.kwargs["cases"] for marker in item.iter_markers("seeded") if "cases" in marker.kwargs]:
+            cases_of[item.function, sizes[0]].append(item)
+    left_out = set()
+    for (_function, size), cases in cases_of.items():
+        left_out.update(set(cases).difference(_varied_sample(cases, sample_size(size, len(cases)))))
+    items[:] = [item for item in items if item not in left_out]
+
+
+def _varied_sample(cases: list[pytest.Function], size: int) -> list[pytest.Function]:
+    """Return the first case, and then always the one with the most values that no chosen case has."""
+    values = {case: {(name, repr(value)) for name, value in case.callspec.params.items()} for case in cases}
+    chosen, others = cases[:1], random.Random(0).sample(cases[1:], len(cases) - 1)
+    while others and len(chosen) < size:
+        covered = set().union(*map(values.get, chosen))
+        gains = [len(values[case] - covered) for case in others]
+        chosen.append(others.pop(gains.index(max(gains))))
+    return chosen
 
 
 def _check_guarantees(items: list[pytest.Item]) -> None:
