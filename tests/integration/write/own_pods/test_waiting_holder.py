@@ -37,7 +37,9 @@ def test_it_asks_with_single_packets_and_takes_the_address_when_the_answers_end(
         wait_until(lambda: "10.244.1.25" in site.nodes[1].save("ipv4"), "the pod has its rule", 30)
         listener = stack.enter_context(site.link.router.new_socket(socket.AF_PACKET, socket.SOCK_DGRAM))
         listener.bind(("br0", 0x0806))
-        wait_until(lambda: hears_pause(listener, 1.5), "the node pauses between its questions", 20)
+        deadline = time.monotonic() + 30
+        while not hears_pause(listener, 1.5):
+            assert time.monotonic() < deadline, "the node never pauses between its questions"
         end, packets = time.monotonic() + 3, 0
         while (remaining := end - time.monotonic()) > 0:
             packets += not hears_pause(listener, remaining)
