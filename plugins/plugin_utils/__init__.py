@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from ansible.release import __version__ as _found
 
-from .common.runtime.bytecode import cache_bytecode
-
 if [int(part) for part in _found.split(".")[:2]] < [2, 18]:
     from ansible.errors import AnsibleError
 
     raise AnsibleError(f"metal.nodenet needs ansible-core 2.18 or newer, but this is ansible-core {_found}.")
+
+# After the check: a package that is already imported would let a later import pass it.
+from .common.runtime.bytecode import cache_bytecode
 
 cache_bytecode()
