@@ -331,8 +331,9 @@ def test_state_absent_installs_neither_prerequisites_nor_units(fleet: DrivenFlee
 INTERNAL = {"internal", "kube_proxy_mode", "exclusive"}
 MODULES = {"kube_nat": ["kube_nat_chains"],
            "calico_nat": ["calico_masq", "floating_ip", "service_loop_block", "calico_host_ips"]}
-#: Options without a variable of the same name: calico_nat_expect_plans has the plans of all modules.
-WITHOUT_VARIABLE = {("calico_nat", "expect_plan")}
+#: Options without a variable of the same name: calico_nat_expect_plans has the plans of all modules, and all
+#: modules share node_pod_networks.
+WITHOUT_VARIABLE = {("calico_nat", "expect_plan"), ("calico_nat", "pod_networks")}
 PAIRS = [(role, module) for role, modules in MODULES.items() for module in modules]
 
 
