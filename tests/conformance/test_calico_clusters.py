@@ -129,7 +129,7 @@ def test_without_an_outage_explain_agrees_with_each_probe_and_raises_no_alarm(st
 
 
 @pytest.mark.slow
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("state", [HEALTHY[0], *sample(HEALTHY[1:], 3)])
 def test_without_an_outage_verify_raises_no_alarm(state, tmp_path):
     assemble(state, tmp_path / "saves")
@@ -138,6 +138,7 @@ def test_without_an_outage_verify_raises_no_alarm(state, tmp_path):
     assert {finding["code"] for finding in findings if finding["severity"] != "note"} == warnings_of(state)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("state", [state for state in STATES if state not in HEALTHY])
 def test_explain_agrees_with_each_probe_and_the_cause_is_named(state, tmp_path):

@@ -65,6 +65,7 @@ def test_without_that_listing_nothing_is_called_missing_or_ok(tmp_path, items):
         assert "nft list ruleset" in result["not_compared"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("change", "subject", "cause"), [
     (MASQ_MEMBER, "cali40masq-ipam-pools", "The set cali40masq-ipam-pools lacks its network"),

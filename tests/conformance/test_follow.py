@@ -28,7 +28,7 @@ def _parameters() -> list[Any]:
             if case.second_versions and not case.keeps_old_rules]
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("case", "version", "backend"), sample(_parameters(), 3))
 @pytest.mark.slow
 def test_each_cluster_ends_in_its_second_recording(case: Case, version: str, backend: str, tmp_path: Path) -> None:

@@ -71,7 +71,7 @@ def test_a_recording_is_ok(tmp_path, name, version):
     assert alarms(saved.audit()) == {}
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["s08-load-balancer-ranges", "options"])
 @pytest.mark.parametrize(("suffix", "pattern"), [("ipvsadm-save", "^-a "), ("ipset-save", "^add "),

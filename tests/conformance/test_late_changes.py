@@ -42,6 +42,7 @@ class Recording:
         return audit_node(with_changes(audit_request(self.before, saves=str(self.path), **self.options), changes))
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "version", "mode"), RECORDINGS)
 def test_the_change_explains_the_differences_and_another_one_does_not(tmp_path, name, version, mode):
@@ -62,6 +63,7 @@ def test_a_service_may_be_deleted_after_the_read(tmp_path, mode):
     assert not late_changes_explain(response, changes_between(recording.before, deleted))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_a_change_excuses_no_damage(tmp_path, mode):

@@ -212,6 +212,7 @@ def felix_findings(items, folder, version):
             if finding["code"] != "open-loopback"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("state", list(FELIX))
 def test_a_newer_felix(tmp_path, state):

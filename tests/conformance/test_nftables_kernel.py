@@ -95,7 +95,7 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
     assert _ruleset(kube_node) == before
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("case", sample(_CASES, 2))
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, tmp_path: Path) -> None:

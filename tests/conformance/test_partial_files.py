@@ -58,7 +58,7 @@ def as_listing(folder, tables):
     path.write_text("".join(lines))
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [NODES[1:2], NODES], ids=["one", "all"])
 @pytest.mark.parametrize("state", [HEALTHY[0], *sample(HEALTHY[1:], 3)])
@@ -84,6 +84,7 @@ def test_few_files_show_their_outage(state, node, code, also, tmp_path):
     assert (node, code) in alarms_of(audited(items, tmp_path))
 
 
+@pytest.mark.seeded(cases=8)
 @pytest.mark.slow
 @pytest.mark.parametrize("suffix", [*OPTIONAL, "iptables-save"])
 @pytest.mark.parametrize("state", ["o08-no-route-to-block", "healthy"])

@@ -48,6 +48,7 @@ def compare(machine: Node, case: Case, version: str, tmp_path: Path, second: boo
     return result
 
 
+@pytest.mark.seeded(cases=47)
 @pytest.mark.parametrize(("case", "version"), [
     pytest.param(case, version, id=f"{case.name}-{version}") for case in all_cases() for version in case.versions])
 def test_saved_rules_of_kube_proxy_have_no_difference(other_machine: Node, case: Case, version: str,
@@ -57,7 +58,7 @@ def test_saved_rules_of_kube_proxy_have_no_difference(other_machine: Node, case:
     assert result["detected"]["layout"]["value"] == version
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("case", "version"), sample([
     pytest.param(case, version, id=f"{case.name}-{version}") for case in all_cases()
     for version in case.second_versions], 8))

@@ -106,7 +106,7 @@ def without_id_of_block_jump(content):
     return {key: [TO_BLOCK.sub(r"\1", line) for line in lines] for key, lines in content.items()}
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("recording", "order"), sample([
     pytest.param(recording, order, id=f"{recording.folder.name}-{index}")
     for index, (recording, order) in enumerate(zip(RECORDINGS.values(), ORDERS[::2]))], 3))
@@ -154,6 +154,7 @@ def damages(content):
                 yield f"{place} {rule}", f"replace rule {place} handle {handle} {family} saddr != {stranger} {rule}"
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("recording", "module", "concern"), [
     (RECORDINGS["n01-vxlan"], calico_masq, "^ip .*(nat-outgoing|pools|nat-POSTROUTING)"),
     (RECORDINGS["c08-port-range"], calico_masq, "^ip6 calico (nat-cali-nat-outgoing|.*pools)"),

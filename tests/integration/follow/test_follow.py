@@ -89,6 +89,7 @@ def test_rules_follow_each_change(agent: Agent, api: ClusterApi) -> None:
     assert rules(agent) == before
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @some_cases(5)
 @pytest.mark.parametrize("streams_lists", [True, False])
@@ -175,6 +176,7 @@ def test_rules_of_older_objects_are_corrected(agent: Agent, api: ClusterApi) -> 
         program.wait(lambda: rules(agent) == current)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("damage", ["-F", "-D"])
 @pytest.mark.slow
@@ -220,6 +222,7 @@ def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
         program.wait_until_current(api)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @some_cases(2)
 @pytest.mark.parametrize("part", range(4))

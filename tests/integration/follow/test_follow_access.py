@@ -42,6 +42,7 @@ def test_another_server_and_another_token_are_used(nft_agent: Agent, tmp_path: P
             program.wait_until_current(one)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("options", "works"), [
     ({"token_file": "", "certificate_file": "client.crt", "key_file": "client.key"}, True),
     ({"server_name": "kubernetes"}, True),

@@ -32,6 +32,7 @@ def health(host, program):
     return [ask(host, port, "/healthz")[0] for port in (32100, 10256)]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("mode", "is_killed"), [("iptables", False),
                                                  ("nftables", True)])
 def test_the_follower_goes_on_after_the_rollback_of_its_handover(make_site, tmp_path, mode, is_killed):

@@ -71,6 +71,7 @@ def test_a_handover_follows_from_its_first_write_and_rolls_back_only_options(mak
     assert (site.mark(), ask(site.node, 32100, "/", host=OWN)[0]) == ([14], 200)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_the_rollback_of_a_handover_undoes_an_option_that_the_old_rules_do_not_show(make_site, mode):
@@ -100,6 +101,7 @@ def hand_over_late(site, after, **options):
     return site.agent.guard("rolled_back", "run-1")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @some_cases(2)
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"),
@@ -138,6 +140,7 @@ def test_an_outdated_follower_leaves_the_objects_of_the_controller_until_it_gets
     site.move(16)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", [Site.lock_out, Site.stop])
 def test_the_objects_of_a_run_stay_although_the_node_had_the_same_export_before(make_site, fault):
@@ -147,6 +150,7 @@ def test_the_objects_of_a_run_stay_although_the_node_had_the_same_export_before(
     assert site.pods_after_reboot() == [10]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("exports", "restored"), [([15], 11), ([15, 16], 15)])
 def test_a_rollback_beside_an_outdated_follower_restores_the_objects_before_its_run(make_site, exports, restored):

@@ -36,6 +36,7 @@ def masquerade(site, *objects, **options):
             **options)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("fault", [Site.lock_out, Site.stop])
 def test_only_objects_that_are_known_to_be_newer_replace_those_of_the_follower(make_site, fault):
     before_the_move = time.time()

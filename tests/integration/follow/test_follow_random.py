@@ -112,6 +112,7 @@ class Events(RuleBasedStateMachine):
             assert self.foreign_rules() == self.foreign
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 def test_any_events_end_in_the_rules_of_a_new_run(backend: str) -> None:

@@ -63,6 +63,7 @@ def test_a_loss_is_shown_while_it_is_held_back_and_applied_when_confirmed(nft_ag
             program.wait(lambda: ask(one, 10256, "/healthz")[0] == 200)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("saved", ["nothing", "objects", "damaged"])
 def test_a_flush_before_the_first_list_is_repaired(nft_agent: Agent, saved: str) -> None:
     one = nft_agent.node

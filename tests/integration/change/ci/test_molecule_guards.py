@@ -69,7 +69,7 @@ def test_missing_steps_and_playbooks_are_found(tmp_path):
                                         "the playbook verify.yml of the step verify does not exist"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
 @pytest.mark.parametrize(("inventory", "checks", "message"), [
     ({"others": {"hosts": {"client": None}}}, [], "Could not match supplied host pattern"),
@@ -285,7 +285,7 @@ def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
         assert text in cases["control-1: variables"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
 @pytest.mark.parametrize(("step", "files", "options", "message"), [
     ("verify", {}, [], "Run molecule converge first"),

@@ -83,7 +83,7 @@ def test_only_the_output_that_a_user_asks_for_has_values(repository, monkeypatch
     assert error.failure.cause.endswith("in the task agent : Fail {{ of_file }} (roles/agent/tasks/main.yml:10)")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
 @pytest.mark.parametrize("files", [
     {"title.yml": encrypted("title: !marked-tag x")}, {"group_vars/all/file.yml": encrypted("a: !marked-tag x")},

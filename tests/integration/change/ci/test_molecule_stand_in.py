@@ -82,6 +82,7 @@ def test_a_flush_is_found_beside_egress_entries(nft_node, tmp_path):
                                             "nodenet_utils.commands.in_container", "flushed")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("mode", "table"), [("nftables", "kube-proxy"), ("ipvs", "nat")])
 def test_the_mode_follows_the_config_map(nft_node, stand_in, mode, table):

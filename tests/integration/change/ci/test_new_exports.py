@@ -127,6 +127,7 @@ def test_a_harmless_history_passes(review, seed):
     assert [*harm_texts(verdict.refused), *(reason for _check, reason in plan.checks.failed)] == [], events
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1], ids=["without Pods", "with Pods"])
 def test_what_leaves_the_export_with_its_pods_is_still_a_loss(review, seed):

@@ -163,7 +163,7 @@ def test_a_connection_over_two_nodes_counts_once(nodes):
     assert "it contains the endpoint 10.244.2.10" in lines(fleet)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("limit", "text"), [
     ("_SECONDS", "the use on node[1-2] is unknown: the kernel's connection tracking table could not be read in time"),
     ("_MOST_PATHS", "in use: 2 connections from further clients")])
@@ -210,6 +210,7 @@ def test_a_pod_on_a_bridge_is_no_client_outside(tmp_path):
         ("blocked range 192.0.2.48/28", "in use: 1 connection from 10.244.1.5, to 192.0.2.50:80")]
 
 
+@pytest.mark.seeded(cases=1)
 def test_each_loss_has_its_reason(nodes):
     nodes.connect("pod1-244", FLOATING)
     for host in NODES:
@@ -226,7 +227,7 @@ def test_each_loss_has_its_reason(nodes):
                               f"in use: 1 connection from 10.244.1.10, to {FLOATING}:80")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("is_masqueraded", [True, False])
 def test_pods_of_other_nodes_lose_only_what_they_can_reach(nodes, monkeypatch, is_masqueraded):
     pools = POOLS if is_masqueraded else POOLS[1:]

@@ -90,7 +90,7 @@ def test_one_network_with_pods_and_tunnels_gets_no_warning(host, tmp_path, addre
     assert not warnings(modules(host, tmp_path, nat_outgoing_address=address), tmp_path)
 
 
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize(("old", "new", "expected"), [

@@ -104,6 +104,7 @@ def floating(address, number=1, **keys):
 NO_MAPPINGS = {"floating_ip": {"mappings": [], "allow_empty": True}}
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("options", "address"), [
     (egress(PUBLIC), PUBLIC), (pool(PUBLIC), PUBLIC), (floating(FLOATING, announce=True, outgoing=True), FLOATING)],

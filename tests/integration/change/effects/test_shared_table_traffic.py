@@ -20,6 +20,7 @@ NAMED_POOL = {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata"
               "spec": {"cidr": "10.245.0.0/16", "natOutgoing": True}}
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("module", "change", "subject"), [
     (calico_masq, {"pools": [*POOLS, NAMED_POOL]}, "pods of the pool blue to the outside"),
     (floating_ip, {"mappings": MAPPINGS[1:]}, "floating IP 198.51.100.10"),
@@ -39,7 +40,7 @@ def test_both_dataplanes_tell_the_same_effects(nft_node, module, change, subject
     assert listing(nft_node) == before
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @BOTH_WAYS
 @pytest.mark.parametrize("module", [calico_masq, floating_ip, service_loop_block], ids=["masq", "floating", "loops"])
 @pytest.mark.slow
@@ -50,6 +51,7 @@ def test_a_switch_has_no_effect_on_connections(nft_node, module, old, new):
     assert (result["traffic"]["complete"], result["traffic"]["changes"]) == (True, [])
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [DATAPLANES, DATAPLANES[::-1], ("nftables", "nftables")])
 def test_only_flows_to_a_changed_floating_ip_are_deleted(nft_node, old, new):

@@ -103,6 +103,7 @@ def check(result, state, text):
     assert result[0] == state and text in result[1], result
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("entry", "run", "state", "text"), [
     (WEB, BLOCKED, "broken", "from node1: dropped by the blocked range 10.244.2.0/28"),
     (WEB, {"hosts": ["node1"]}, "met", "1 met as far as traced (not traced on node2)"),
@@ -117,6 +118,7 @@ def test_each_node_and_address_of_a_path_counts(pair, entry, run, state, text):
     check(pair.review(entry, **run), state, text)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("entry", "run", "state", "text"), [
     (WEB, {"objects": export(lb=[], type="NodePort")}, "broken", "no longer has this frontend"),
     ({**WEB, "frontend": "load_balancer"}, {"objects": export(externalTrafficPolicy="Local")}, "broken", "is Local"),
@@ -137,6 +139,7 @@ def test_a_break_is_what_was_met_and_the_run_ends(pair, entry, run, state, text)
     check(pair.review(entry, **run), state, text)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("to", "state", "text"), [
     ("node1:22", "unmet", "in part"), ("198.18.0.11:22", "unmet", "a process"), ("192.0.2.11:22", "met", ""),
     ("192.0.2.11:23", "unmet", ""), ("192.0.2.11:32022", "unmet", "a process"),

@@ -85,6 +85,7 @@ def reviews(tmp_path_factory):
         yield Reviews(stack, tmp_path_factory.mktemp("reviews"))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("changes", "broken", "text"), [
     ({}, "", "5 expectations: 5 met"),
     ({"cidrs": ["10.96.0.0/12"], "endpoint_slices": [endpoint_slice("10.244.2.6", service_name="api")]}, "", "5 met"),
@@ -103,7 +104,7 @@ def test_a_mistake_breaks_its_expectation(reviews, changes, broken, text):
     assert text in reviews.text
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("match", "state"), [
     ("--dport 30080 -j DROP", None), ("--dport 30000:32767 -j DROP", "unknown"), ("--sport 51820 -j DROP", None),

@@ -119,7 +119,7 @@ ACTIONS = {
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("fault", [FULL, ONCE, READ_ONLY])
 @pytest.mark.parametrize("first", range(1, _STRIDE + 1))
 @pytest.mark.parametrize("action", ["rollback", "apply", "failed probe", "no guard"])

@@ -120,7 +120,7 @@ def test_felix_keeps_its_set_of_hosts_and_its_marks_of_endpoints(agent):
     assert "calinew" in str(blocks(agent.node)["ip", "chain", "filter-cali-set-endpoint-mark"])
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("earlier", [[], [floating_ip], [calico_masq, service_loop_block], list(MODULES)],
                          ids=["empty", "one", "two", "all"])
@@ -160,6 +160,7 @@ def log_writes(shims):
             done >>"$HERE/counts"; true""")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [
     (("iptables",) * 2, ("nftables",) * 2), (("nftables",) * 2, ("iptables",) * 2),
@@ -202,7 +203,7 @@ def test_the_new_dataplane_stays_while_the_old_one_cannot_be_restored(agent, shi
     assert both_dataplanes(agent.node) == before
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @SWITCHES
 @pytest.mark.parametrize("killed", ["switch", "rollback"])

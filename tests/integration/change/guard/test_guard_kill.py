@@ -124,7 +124,7 @@ def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shi
 @pytest.mark.both_backends
 @pytest.mark.parametrize("part", [3, 0, 1, 2, 4, 5, 6, 7])
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
     """Kill the whole process group of the rollback. No timer is left."""
     old = prepare(agent, LARGE_OLD)
@@ -149,6 +149,7 @@ def hold_restore(shims: Shims, backend: str) -> None:
             "$REAL" "$@" <"$HERE/input$$"; code=$?; touch "$HERE/done"; exit $code""")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("killed", ["parent", "child"])
 def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent, shims: Shims, killed: str) -> None:

@@ -51,6 +51,7 @@ def test_a_removed_entry_comes_back_but_not_for_another_pod(site):
     assert site.seen_as("shop/api") == OWN
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_felix", [False, True])
 def test_the_first_entries_leave_nothing_also_beside_a_felix_that_has_started(site, tmp_path, has_felix):

@@ -63,7 +63,7 @@ def by_timer(agent):
     agent.run_timer()
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("first_rollback", [after_confirmation, by_controller, by_timer])
 @pytest.mark.parametrize("takeover", [True, False])

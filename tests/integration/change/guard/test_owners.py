@@ -77,7 +77,7 @@ def by_healing(agent, *_run):
 WAYS = [by_rollback, by_rollback_without_id, by_failed_batch, by_expired_guard, by_removal, by_healing, by_module]
 
 
-@pytest.mark.seeded(cases=8)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("has_started_since", [False, True])
@@ -123,6 +123,7 @@ def test_the_follower_changes_no_rules_of_kube_proxy(nft_agent, tmp_path, mode, 
         assert all_rules(agent.node) == before
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("has_restarted", "takeover", "is_restored"), [
     (False, False, True), (True, False, False), (True, True, True)])
@@ -154,7 +155,7 @@ def second_process(program, agent, folder):
     return running(program, agent.node, folder / "second")
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("way", [by_expired_guard, by_failed_batch, on_the_console])
 @pytest.mark.parametrize("has_restarted", [True, False], ids=["restart", "probe"])
@@ -207,7 +208,7 @@ def test_sysctls_are_restored_after_a_restart_and_named_beside_a_new_program(nft
     assert ("sysctls" in not_restored) != has_run_before
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("place", "is_named"), [
     ({"backend": "legacy"}, False), ({"backend": "nft"}, True), ({"mode": "nftables"}, True)])

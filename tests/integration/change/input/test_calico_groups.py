@@ -143,6 +143,7 @@ def test_explain_reads_all_kinds_from_the_new_group(cluster):
     assert notes == []
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("has_old_role", [False, True])
 @pytest.mark.parametrize("period", [0, 3600])
 @pytest.mark.slow

@@ -155,6 +155,7 @@ def test_the_playbooks_gather_the_facts_that_a_variable_uses(pair, version):
     assert pair.nodes["node1"].save("ipv4") == rules
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("version", ["", pytest.param("2.18", marks=pytest.mark.play)])
 def test_a_variable_of_a_later_module_or_batch_stops_the_first_write(pair, version):
     variable = "calico_nat_floating_ip_mappings"
@@ -168,6 +169,7 @@ def test_a_variable_of_a_later_module_or_batch_stops_the_first_write(pair, versi
     assert ":KUBE-" not in json.dumps(pair.saves())
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("name", ["node_name", "node_zone"])
 def test_an_empty_text_of_the_user_is_a_lost_value_but_the_default_of_the_role_is_not(tmp_path, nft_node, name):
     fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_cluster="cluster.json", node_prerequisites=False,

@@ -32,6 +32,7 @@ def modules(host, node_ports=(), interface=""):
                         "interface_filter": interface}})
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("event", EVENTS)
 def test_the_search_explains_the_node_as_the_plan_has_read_it(tmp_path, monkeypatch, event):

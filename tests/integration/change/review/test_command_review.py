@@ -160,6 +160,7 @@ def test_a_variable_of_the_user_keeps_numbers_as_keys(site):
     assert site.hosts_with(ADDRESS) == ["node1"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("order", "result"), [(["node1", "node2"], "loss"), (["node2", "node1"], "no loss")])
 def test_the_review_of_a_move_between_plays_foresees_the_real_run(site, order, result):
     begin_move(site, **GATE)

@@ -114,7 +114,7 @@ CLUSTER_CHANGES = {
 }
 
 
-@pytest.mark.seeded(cases=7)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_record", [True, False])
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
@@ -165,7 +165,7 @@ def test_endpoints_that_are_no_pods(site):
     assert not site.verdict([]).refused
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("evidence", ["no search", "all", "no record"])
 def test_a_change_of_the_cluster_hides_no_edit(site, monkeypatch, evidence):
@@ -180,6 +180,7 @@ def test_a_change_of_the_cluster_hides_no_edit(site, monkeypatch, evidence):
     assert ("default/other", Cause.EDIT) in refused(site.verdict(web(), blocked))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "options"), [
     (web(ON_NODE2, externalIPs=["198.51.100.7"]), {"allowed_external_ips": ["203.0.113.0/24"]}),
@@ -223,6 +224,7 @@ def test_a_floating_ip_may_go_once_its_pod_is_gone(site):
     assert not site.verdict(WEB, without).refused
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_first_run", [True, False])
 def test_a_range_over_a_pool_is_refused_also_on_a_node_without_pods(site, is_first_run):

@@ -94,6 +94,7 @@ def test_only_a_block_by_address_that_the_first_write_bypasses_is_a_harm(site, t
     assert not (is_refused and "blocks certain clients" in str(result["nodenet_warnings"]))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("mode", "chain"), [("iptables", "FORWARD"), ("nftables", "INPUT")])
 def test_a_block_that_is_bypassed_already_stops_no_change_of_the_cluster(site, tmp_path, mode, chain):
@@ -121,6 +122,7 @@ def test_a_block_above_the_jump_works_until_a_run_restores_the_jump(site, tmp_pa
     assert subjects(host, moved) == BLOCKED
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_an_external_ip_at_which_another_host_answers_is_a_harm(site, tmp_path, mode):

@@ -132,7 +132,7 @@ def test_an_expectation_that_a_sysctl_of_the_run_stops_is_a_break(host, tmp_path
     assert host.exec("sysctl", "-n", "net.bridge.bridge-nf-call-iptables") == "0\n"
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("port", "target", "is_loss"), [

@@ -39,6 +39,7 @@ def planned(host, **arguments):
     return [(change["name"], change["before"], change["after"]) for change in result.get("option_changes", ())]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("nftables", "iptables"), ("iptables", "nftables")])
 def test_a_switch_of_the_mode_comes_first_in_all_reports(host, tmp_path, old, new):
@@ -57,6 +58,7 @@ def test_a_switch_of_the_mode_comes_first_in_all_reports(host, tmp_path, old, ne
     assert switch in first_section
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_rules_tell_old_options_and_nothing_is_guessed(host, mode):

@@ -85,6 +85,7 @@ def test_nftables_mode_names_the_address_that_closes(host, tmp_path):
     assert lines(fleet_of(plan, tmp_path))[1:] == ["node ports close on 172.20.0.11: default/web 30080"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.slow
 def test_node_ports_that_move_to_another_network_close_and_open(host, tmp_path, mode):
@@ -260,6 +261,7 @@ def blocked(**options):
     return {"service_loop_block": {**USUAL, "cidrs": ["10.96.0.0/12", "198.51.100.0/25"], **options}}
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
 def test_a_switch_of_the_mode_lists_no_connections_that_keep_failing(host, tmp_path, endpoints):
@@ -267,7 +269,7 @@ def test_a_switch_of_the_mode_lists_no_connections_that_keep_failing(host, tmp_p
     assert shown[1:] == ["node ports close on localhost: default/web 30080, 30443"][:len(endpoints)]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize("endpoints", [[], ["10.244.2.5"]])
 @pytest.mark.slow
@@ -303,6 +305,7 @@ def test_link_local_addresses_have_no_node_ports_to_lose(host, tmp_path):
         "~ kube_nat_chains: nodeport_addresses [::/0] → [2001:db8:1::/64] node1"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_another_action_for_blocked_ranges_is_one_edit(host, tmp_path, dataplane):
@@ -384,6 +387,7 @@ def test_two_edits_that_each_stop_a_connection_both_show_it(host, tmp_path):
     assert [text for text in effects["blocked range 10.244.2.0/24"] if "floating IP" in text and "web" not in text]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("address", ["fe80::77/64", "fd00:20::77/64"])
 @pytest.mark.slow
 def test_an_address_that_appears_before_the_search_blames_no_service(host, tmp_path, address):

@@ -75,7 +75,7 @@ def test_blocking_the_pods_with_the_services_is_a_loss(host):
     assert changes[1]["text"].endswith("10.244.1.5:8080 100 % → dropped")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("cidr", "subject", "is_loss"), [

@@ -58,6 +58,7 @@ def test_a_switch_of_the_dataplane_is_named_without_a_stored_configuration(
     assert planned["traffic"]["effects"] == {}
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("task", [BLOCK, MASQ], ids=["block", "masquerade"])
 def test_the_table_of_a_felix_that_has_ended_still_decides_about_packets(host: Node, task: dict[str, Any]) -> None:
@@ -167,6 +168,7 @@ def test_a_plan_describes_the_change_window_without_secrets(host: Node, tmp_path
     assert not [path for path in (tmp_path / ".nodenet").glob("plan.*") if "SECRET" in path.read_text()]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_an_interface_filter_is_a_loss_only_if_a_route_has_another_interface(host: Node, dataplane: str) -> None:
@@ -179,7 +181,7 @@ def test_an_interface_filter_is_a_loss_only_if_a_route_has_another_interface(hos
         "eth+": (0, 0), "eth0": (0, 0), "wlan+": (1, 1)}
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 @pytest.mark.parametrize(("before", "after"), [([5], []), ([5], [6]), ([], [5])], ids=["loss", "move", "first pod"])

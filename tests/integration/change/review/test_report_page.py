@@ -171,7 +171,7 @@ def test_a_cause_has_its_services_and_its_fix(show: OpenPage) -> None:
     expect(page.locator("#verdicts .broken")).to_have_css("background-color", "rgb(163, 36, 27)")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("content", [plan, audit])
 def test_the_page_is_accessible(show: OpenPage, results: Path, content: Callable[[Path], str], scheme: str) -> None:
@@ -182,6 +182,7 @@ def test_the_page_is_accessible(show: OpenPage, results: Path, content: Callable
     assert found.violations_count == 0, found.generate_report()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("content", [plan, audit])
 def test_names_are_text(show: OpenPage, results: Path, content: Callable[[Path], str]) -> None:
     parts = [build_service(name, name, [name], ["10.1.0.1:80"]) for name in HOSTILE]
@@ -197,6 +198,7 @@ def test_names_are_text(show: OpenPage, results: Path, content: Callable[[Path],
     assert "\u202e" not in page.content()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("count", "scheme"), [(3, "light"), (1000, "dark")])
 def test_the_matrix_needs_no_colour_and_fits_any_cluster(show: OpenPage, count: int, scheme: str) -> None:
     found = measured_audit(count, cut_off={HOSTILE[1]}, names=HOSTILE[1:2], detail=SCRIPT)

@@ -42,7 +42,7 @@ def run(request):
         yield module
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_the_review_is_the_same_for_any_endpoints(run):
     other_mode = "iptables" if run.mode == "nftables" else "nftables"

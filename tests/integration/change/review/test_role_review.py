@@ -115,6 +115,7 @@ def test_all_batches_have_one_summary_that_names_the_failed_hosts(unwritten):
     assert '"nodenet_review_failed_hosts": 1' in run.stdout
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("keywords", [{"serial": 1}, {"strategy": "free"}], ids=["serial", "free"])
 def test_a_floating_ip_moves_across_batches(window, keywords):
     fleet, warning = window.fleet, "cannot judge the losses of all hosts before its first write"

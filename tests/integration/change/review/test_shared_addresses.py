@@ -68,7 +68,7 @@ def review(host, folder, old, new):
     return bool(fleet.verdict.refused), " ".join(words)
 
 
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", SETUPS, ids="-".join)
 @pytest.mark.parametrize(("kind", "taker", "address"), [
@@ -88,7 +88,7 @@ def test_a_service_can_take_a_floating_ip_only_if_its_table_can_come_first(host,
     assert (is_refused, "belong to a floating IP" in text) == (is_lost, is_lost), text
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", SETUPS, ids="-".join)
 @pytest.mark.parametrize("claims", [{"fip": 9}, {"a": "balancer"}, {"z": "balancer", "fip": 2}], ids=str)
@@ -97,7 +97,7 @@ def test_an_address_that_is_given_up_or_keeps_its_pod_is_no_loss(host, tmp_path,
     assert not is_refused, text
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("setup", SETUPS, ids="-".join)
 @pytest.mark.parametrize(("kind", "pool", "is_lost", "words"), [

@@ -145,6 +145,7 @@ def test_services_that_the_cluster_has_scaled_down_hold_back_no_other(site):
     assert "the cluster has no ready endpoint for it" in (site.fleet.folder / "reports/result.md").read_text()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("case", ["off", "free", "accepted"])
 def test_what_is_written_without_trials(site, case):

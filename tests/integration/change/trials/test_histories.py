@@ -94,7 +94,7 @@ def check_result(site):
     return result
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("seed", range(sample_size(2, 30)))
 def test_the_result_of_a_random_history_agrees_with_the_nodes(site, seed):
     chance = random.Random(seed)

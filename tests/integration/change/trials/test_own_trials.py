@@ -133,6 +133,7 @@ def test_a_trial_that_needs_another_node_counts_once_the_controller_has_seen_it_
     guarded.wait_for_rollback()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("has_probes", "count"), [(False, 1), (True, 2)])
 def test_the_node_confirms_nothing_and_the_controller_uses_its_connection(site, guarded, has_probes, count):

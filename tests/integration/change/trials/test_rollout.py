@@ -91,6 +91,7 @@ def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_war
     assert not site.fleet.read("reports/log.json")["rolled_back"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("task", "victim", "play"), [
     ({"ansible.builtin.meta": "end_host"}, "node1", {"serial": 1}),

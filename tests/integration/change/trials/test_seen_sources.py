@@ -89,6 +89,7 @@ def after(site, order):
     return why_not_confirmed(senders), " ".join(summarise_trials(senders))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("version", "port"), [(4, "5432"), (6, "54/udp")])
 def test_a_write_after_which_the_source_is_wrong_is_not_confirmed(site, version, port):

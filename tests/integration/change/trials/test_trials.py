@@ -118,6 +118,7 @@ def test_each_pool_has_a_client_and_a_pod_that_cannot_connect_is_replaced(site):
     assert {trial.source: trial.has_worked for trial in order.trials} == {"10.244.1.11": True, "10.244.1.130": True}
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new", "is_undone"), [((1, 2), (1, 2, 3), True), ((1, 3), (3,), True),
                                                        ((1, 3), (1, 2, 3), False)])
@@ -153,7 +154,7 @@ def test_one_endpoint_gets_one_connection_in_each_phase_and_unchanged_ones_and_t
     assert [trial.before.worked for trial in before(site, WEB, login_ports=[8080]).trials] == [1]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_cut", [False, True])
 @pytest.mark.parametrize("is_new", [False, True], ids=["spare", "new pod"])

@@ -114,6 +114,7 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     assert site.fleet.saves() == before
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("way", "source", "client"), [
     ("apply", "shop/pod2", "shop/pod2 on node2"),
@@ -162,6 +163,7 @@ def test_a_role_that_cannot_protect_the_write_refuses_it(kept_site, options, pla
     assert is_undone(site, "role", reason, options=(*options, *ONLY_NODE1), play=play)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("options", "role"), [(("--skip-tags", "always"), "node"), ((), "kube_nat")])
 def test_skipped_tags_and_another_role_keep_the_protection(kept_site, options, role):

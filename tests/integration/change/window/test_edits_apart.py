@@ -172,6 +172,7 @@ def test_an_edit_is_judged_and_undone_alone(stack, tmp_path, seed):
     assert site.changes_for(old) == []
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("has_record", [True, False])
 def test_a_dropped_entry_is_refused_while_its_restarted_pod_has_no_rule(stack, tmp_path, has_record):
     site, old = Site(stack, tmp_path, shows_names=False), {**SERVICES, "calico_nat_floating_ip_mappings": [MAIL]}
@@ -187,6 +188,7 @@ def test_a_dropped_entry_is_refused_while_its_restarted_pod_has_no_rule(stack, t
     assert refused_names(refused)[1] == {MAIL["external"]}
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("shows_names", [True, False])
 def test_a_missing_service_is_deleted_once_another_pod_has_its_endpoint(stack, tmp_path, shows_names):
     site = Site(stack, tmp_path, shows_names)

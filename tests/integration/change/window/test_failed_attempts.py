@@ -99,6 +99,7 @@ def test_a_play_that_fails_before_the_role_keeps_the_good_run_in_a_new_directory
         assert not fleet.read(".nodenet/result.json")["complete"], play
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("action", ["include_role", "import_role"])
 def test_a_job_that_fails_before_it_has_loaded_the_role_keeps_the_good_run(fleet, action):
     fleet.write("cluster.json", cluster(["10.244.1.6"], services=2))

@@ -209,6 +209,7 @@ def test_refused_effects_on_connections_prevent_the_change(make_fleet):
     fleet.playbook("apply", nodenet_refuse=["unmasqueraded"]).ok()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["kube_nat_refuse", "node_refuse"])
 def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, name: str) -> None:

@@ -126,6 +126,7 @@ def test_rollback_leaves_its_rules_to_a_kube_proxy_that_has_started_since(site):
             assert node1.node.saves() == rules
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("program", "module", "arguments", "warns", "is_confirmed"), [
     pytest.param("calico-node", calico_masq, OTHER_MASQ, True, True, id="Felix, confirmed"),

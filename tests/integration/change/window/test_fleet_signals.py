@@ -147,6 +147,7 @@ def interrupt_a_task_that_sends_its_result(window, playbook, worker):
     os.kill(playbook, signal.SIGCONT)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("disturb", [
     signal_another_thread, interrupt_a_task_that_does_not_react, interrupt_a_task_that_sends_its_result])
 def test_a_signal_ends_the_run_whatever_its_task_does(window, disturb):

@@ -181,7 +181,7 @@ def test_apply_fails_a_node_that_hangs_after_its_write_and_confirms_the_other(fl
 
 
 @pytest.mark.play
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("place", ["probe task", *sample(["write", "probe"], 1)])
 def test_with_the_default_limit_a_node_that_hangs_fails_before_the_guards_of_its_batch_expire(fleet, place):
     hangs_on_node2 = ["sh", "-c", "{{ 'sleep 900' if inventory_hostname == 'node2' else 'true' }}"]
@@ -216,6 +216,7 @@ def test_apply_says_why_the_guard_of_a_healthy_node_has_expired(fleet):
     assert not has_services(fleet, "node1") and not has_services(fleet, "node2")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
 @pytest.mark.parametrize(("name", "stop", "outcome"), [("verify", signal.SIGINT, "failure"),
                                                        ("plan", signal.SIGTERM, "passed")])

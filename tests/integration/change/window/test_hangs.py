@@ -107,6 +107,7 @@ def test_a_module_whose_write_hangs_ends_with_one_complete_state(nft_agent: Agen
     assert not run(nft_agent, module, guard=None, check=True, **expected)["changed"], result.get("msg")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", [0, signal.SIGSTOP, signal.SIGKILL], ids=["waits", "is stopped", "was killed"])
 def test_a_guard_ends_the_writer_of_its_run(nft_agent: Agent, shims: Shims, fault: int) -> None:
@@ -144,6 +145,7 @@ def test_the_controller_ends_the_writer_only_of_the_run_that_it_rolls_back(nft_a
     assert any("Killed" in message for message in result["messages"])
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("lock", "name", "text"), [
     ("locked", "follow", "follow (pid {}) has not begun to write"),
@@ -193,7 +195,7 @@ def test_a_guard_names_a_foreign_holder_of_the_lock_and_leaves_it_alone(nft_agen
 
 
 @pytest.mark.slow
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("who", "tools"), [("guard", RESTORE), ("controller", SAVE),
                                             *sample([("guard", SAVE), ("controller", RESTORE)], 0)])
 def test_a_rollback_whose_tool_hangs_is_completed(nft_agent: Agent, shims: Shims, tools: tuple[str, ...],

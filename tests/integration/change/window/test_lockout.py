@@ -48,6 +48,7 @@ def answers(host, address, seconds=0.5):
         return client.connect_ex((address, 22)) == 0
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("objects", "is_lost"), [
@@ -65,6 +66,7 @@ def test_a_service_is_a_loss_if_the_listener_no_longer_answers(host, mode, objec
     assert all(answers(host, address) for address in ADDRESSES) != is_lost
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 def test_only_the_address_and_port_of_ansible_stop_a_floating_ip(host, dataplane):
@@ -76,7 +78,7 @@ def test_only_the_address_and_port_of_ansible_stop_a_floating_ip(host, dataplane
 
 
 @pytest.mark.slow
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("cause", "dataplane"),
                          sample(product(["service", "no endpoints", "floating IP"], ["iptables", "nftables"]), 4))
 def test_the_recipe_of_the_guide_gets_a_node_back(host, dataplane, cause):
@@ -103,7 +105,7 @@ def taken_ports(host, **options):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("mode", "pod"), sample(product(["iptables", "nftables"], ["10.244.1.10", "10.244.1.11"]), 2))
 def test_to_restore_the_last_run_takes_no_port_but_a_new_address_does(host, mode, pod):
     """As with kube-vip, the second address of the node belongs to a Service."""
@@ -135,6 +137,7 @@ def test_a_floating_ip_on_the_node_is_restored_from_its_stored_configuration(hos
     assert host.module(refuse=["losses"], **options)["changed"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("address", ["192.0.2.99", "192.0.2.11"])
 def test_a_known_floating_ip_follows_an_added_address_unless_ansible_uses_that(host, address):
@@ -161,6 +164,7 @@ def test_a_gate_passes_an_ingress_on_the_host_network_and_a_dns_cache(host):
             host.exec("nft", "flush", "ruleset")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("source", ["inventory", "session"])
 @pytest.mark.parametrize(("port", "is_refused"), [(2222, True), (2223, False)])
@@ -184,6 +188,7 @@ def add_rate_limits(host):
                        f"--hashlimit-name ssh{rate} -j DROP".split())
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_an_unknown_effect_on_the_port_stops_only_a_change_that_can_concern_it(host, mode):

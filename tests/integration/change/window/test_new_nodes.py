@@ -70,6 +70,7 @@ def test_a_limited_run_reads_the_other_nodes_and_writes_what_was_reviewed(fleet)
     assert fleet.playbook("verify", "--limit=node1", nodenet_connect=False).text.count("drift") == 0
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("keywords", [{"serial": 1}, {"strategy": "free"}])
 def test_a_node_that_comes_first_gets_the_mode_of_a_later_one(fleet, keywords):
     had_kube_proxy(fleet, "node3", mode="nftables", masquerade_bit=20)

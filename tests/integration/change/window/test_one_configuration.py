@@ -100,6 +100,7 @@ def test_hosts_can_have_their_own_clusters(pair):
     assert "10.244.2.9" in rules(pair, "node2")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("value", "message"), [
     ("gone.json", "gone.json was not found on the controller"), ([], "there is no input. Set node_cluster or")])
 def test_a_missing_cluster_has_a_short_message(fleet, value, message):
@@ -115,6 +116,7 @@ def test_a_playbook_warns_if_another_source_replaces_node_cluster(fleet):
     assert "cluster.yml is ignored, because this run reads" in fleet.playbook("plan").ok().flat
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("is_stored", [True, False])
 def test_deleting_the_last_entries_names_the_empty_list(fleet, is_stored):
     switches = {**CALICO, "node_kube_nat": False, "calico_nat_masq": False, "node_persistence": is_stored}

@@ -196,6 +196,7 @@ def test_a_real_play_with_another_order_of_sets_writes_the_plan(make_site, monke
     assert site.hosts_with("10.244.1.6") == list(HOSTS)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("reviews", "writes", "current_endpoints"), [
     ("role", "apply", False), ("apply", "role", True)])

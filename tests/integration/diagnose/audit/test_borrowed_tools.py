@@ -320,6 +320,7 @@ class TestGuard:
             assert self.is_run()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("rules", [VPN, TAILSCALE], ids=["hidden table", "iptables-save fails"])
 def test_native_rules_are_read_with_the_commands_in_a_container(nft_node, own, image, rules):

@@ -98,6 +98,7 @@ def test_the_warning_has_the_cause_of_the_follower(agent, api, no_grace, fault):
         program.wait(lambda: text in warning(agent), 10)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("number", "text"), [(signal.SIGTERM, "does not run"), (signal.SIGKILL, "was killed")])
 def test_a_follower_that_has_ended_is_a_warning_unless_it_is_restarting(agent, api, monkeypatch, number, text):

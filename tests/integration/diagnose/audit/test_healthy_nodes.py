@@ -160,6 +160,7 @@ def reaches(wired, address, seconds):
     return wired.servers.connect(wired.hosts[OUTSIDE], "tcp", ("", 0), (address, 8080), seconds)
 
 
+@pytest.mark.seeded(cases=1)
 @some_cases(4)
 @pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: f"{path.parent.name}-{path.stem}")
 def test_recording_of_felix(recording, tmp_path):

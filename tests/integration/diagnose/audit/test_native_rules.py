@@ -80,6 +80,7 @@ def assert_ok(result):
     assert not [finding for finding in result["findings"] if finding["code"] in ("not-diagnosed", "uncertain")]
 
 
+@pytest.mark.seeded(cases=1)
 @some_cases(2)
 @pytest.mark.parametrize("name", HEALTHY)
 def test_a_healthy_node_is_ok_live_and_collected(wired, name):
@@ -118,6 +119,7 @@ DROPS = {
 }
 
 
+@pytest.mark.seeded(cases=1)
 @some_cases(3)
 @pytest.mark.parametrize("name", DROPS)
 def test_a_native_rule_that_drops_is_named(wired, name):

@@ -210,6 +210,7 @@ def test_a_running_proxy_may_lack_the_rule(one: Recorded, tmp_path: Path) -> Non
         assert not one.run(check=True)["changed"]
 
 
+@pytest.mark.seeded(cases=1)
 @some_cases(2)
 @pytest.mark.parametrize("status", [200, 403, 404])
 @pytest.mark.slow

@@ -195,6 +195,7 @@ def compare(one, states, start, module=PROXY):
     return result.get("differences", {})
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_each_state_in_the_window_is_right_and_no_older_one(proxy_node, apply):
     without_web1 = [item for item in objects("10.244.1.7") if "web1" not in item["metadata"]["name"]]

@@ -78,6 +78,7 @@ def site(tmp_path):
         yield Site(cluster)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @some_cases(2)
 @pytest.mark.parametrize(("table", "chain", "target"), [

@@ -52,7 +52,7 @@ def explain(cluster, destination="default/web2", source="10.244.1.20"):
     return answer, "\n".join(format_answer(answer, 1000)), render_answer(question, answer)
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.timeout(300 + 40 * ROUNDS)
 @pytest.mark.parametrize(("cni", "ipv6", "with_model"), [

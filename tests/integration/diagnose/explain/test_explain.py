@@ -92,6 +92,7 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     _check(_explain(hosts, "near"), "internalTrafficPolicy Local", "That agrees")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @some_cases(4)
 @pytest.mark.parametrize(("node", "command", "expected"), [

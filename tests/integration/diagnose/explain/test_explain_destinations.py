@@ -51,6 +51,7 @@ def _ask(cluster, source, destination, **options):
     return answer, "\n".join(format_answer(answer, 1000))
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @some_cases(2)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])

@@ -93,6 +93,7 @@ def _expect(answer, word, *parts):
     assert (answer[0], [part for part in parts if part not in answer[1]]) == (word, []), answer[1]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @some_cases(2)
 @pytest.mark.parametrize(("cni", "ipv6", "dataplane"), [
@@ -243,6 +244,7 @@ def _write(cluster, module, **options):
     assert not result.get("failed"), result["msg"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("address", "server", "far", "neighbour"), [
     ("192.0.2.25", SERVER, CLIENT, "10.244.1.20"),

@@ -26,7 +26,7 @@ def outcomes_of(proxy, seeds, folder):
     return outcomes
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("proxy", PROXIES)
 def test_random_faults_on_a_node(proxy, tmp_path):

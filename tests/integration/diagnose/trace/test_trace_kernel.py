@@ -28,7 +28,7 @@ def _version(text: str) -> list[int]:
 
 @pytest.mark.parametrize("version", [4, 6])
 @pytest.mark.parametrize("seed", range(sample_size(3, 20)))
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_random_rules(tracer: Tracer, version: int, seed: int) -> None:
     pick = Random(seed * 10 + version)

@@ -122,6 +122,7 @@ def test_a_switch_leaves_nothing_in_the_old_dataplane_and_later_runs_stay(nft_no
     assert "calico" not in nft_node.exec("nft", "list", "tables")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("options", [{}, {"dataplane": "iptables"}])
 def test_removal_cleans_both_dataplanes(empty, options):
     apply(empty, dataplane="nftables")

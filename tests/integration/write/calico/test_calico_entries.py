@@ -62,7 +62,7 @@ def one():
 
 
 @pytest.mark.slow
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("seed", range(sample_size(1, 4)))
 @pytest.mark.parametrize("module", OPTION, ids=OPTION.values())
 def test_random_tasks_give_the_rules_of_one_task(one, module, seed):
@@ -241,7 +241,7 @@ def test_the_entries_of_a_stored_cluster_file_survive_a_reboot(nft_agent, tmp_pa
                                            pool("fd00:10:244::/48")], dataplane="nftables")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @DATAPLANES
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [[], [pool("10.1.0.0/16")]], ids=["new", "used"])

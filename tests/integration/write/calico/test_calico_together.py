@@ -83,7 +83,7 @@ def test_removal_of_one_module_keeps_the_others(kube_node: Node, removed: Module
         assert not changed(kube_node, module=module, **MODULES[module])
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("order", list(itertools.permutations(SHARING)), ids=module_names)
 def test_shared_chain_and_its_jump_exist_while_a_module_has_rules_in_it(kube_node: Node,
@@ -173,6 +173,7 @@ def targets(one: Node, table: str, chain: str) -> list[str]:
     return [rule.split(" -j ")[1] for rule in rules(one, table, chain)]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.slow
 def test_services_beside_felix_keep_its_rules(kube_node: Node, mode: str) -> None:

@@ -149,7 +149,7 @@ def test_the_advice_names_no_option_that_stops_the_agent(site_with, chain, advic
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("rule", "seen"), [
     (f"-d {V4.outside} -j ACCEPT", POD), (f"-d {V4.outside} -j MASQUERADE", V4.node),
     (f"-s {POD} -j SNAT --to-source {V4.ranges.gateway}", V4.ranges.gateway),

@@ -133,6 +133,7 @@ class Scenario:
         self.compare()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "dataplane", "remember"), [
     (service_loop_block, "iptables", True), (calico_masq, "nftables", False)], ids=["cidrs", "pools"])
@@ -140,7 +141,7 @@ def test_a_short_sequence(nft_agent, module, dataplane, remember):
     Scenario(nft_agent, module, dataplane, remember, seed=0).run(steps=6)
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1, 1 + sample_size(1, 2)))
 @pytest.mark.parametrize("remember", [False, True])

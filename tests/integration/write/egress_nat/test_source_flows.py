@@ -92,6 +92,7 @@ def test_healing_deletes_the_flows_that_began_after_a_flush(site):
     assert flows.left() == {FLOATING, PARTNER}
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
 def test_a_rollback_deletes_the_flows_with_the_addresses_of_its_run(site, dataplane):

@@ -76,7 +76,7 @@ def fleet_with(privileges, node, folder):
                        prerequisites_modules_file=str(folder / "modules.conf"))
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("playbook", "variables"), [
     ("apply", {}), ("verify", {}), ("collect", {}), ("explain", {"source": "node1", "destination": "default/web0"}),

@@ -145,6 +145,7 @@ def test_single_entries_keep_each_other_and_adopt_none_of_felix(site):
     assert site.of_felix() == before
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("old", [OPEN, FIXED, None], ids=["named", "fixed", "none"])
 def test_a_rollback_restores_the_mappings_completely(site, old):

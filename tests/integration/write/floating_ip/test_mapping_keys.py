@@ -100,6 +100,7 @@ def test_a_pod_with_many_addresses_has_one_rule_for_connections_to_itself(nft_no
     assert [line.split()[-1] for line in text.splitlines() if "snat to" in line] == ["203.0.113.2"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("numbers", [(25, 27), range(21, 41, 2), range(32, 48)])
 def test_a_pod_with_ports_keeps_its_source_towards_its_own_service(site, numbers):

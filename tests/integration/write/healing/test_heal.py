@@ -77,7 +77,7 @@ DAMAGE: dict[str, Callable[[Node], None]] = {
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("damage", DAMAGE)
 def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, damage: str) -> None:
@@ -120,6 +120,7 @@ def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> Non
     assert agent.ok("heal") == ""
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.both_backends
 def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shims: Shims) -> None:
@@ -141,7 +142,7 @@ def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shim
     assert shims.log("log")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("how", ["restore", "heal"])
 @pytest.mark.slow

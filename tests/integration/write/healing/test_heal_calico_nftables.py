@@ -64,6 +64,7 @@ def test_healing_leaves_the_rules_of_felix(agent):
     assert (blocks(agent.node), foreign_blocks(agent.node)) == (before, foreign)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 def test_a_node_boots_with_the_dataplane_of_its_last_run(agent, old, new):
     apply(agent, old)

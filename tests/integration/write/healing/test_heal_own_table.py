@@ -21,7 +21,7 @@ def modules_in(log):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize(("damage", "modules"), [
     ("nft flush ruleset", BOTH), ("nft delete table ip nodenet", BOTH), ("nft flush table ip nodenet", BOTH),

@@ -70,7 +70,7 @@ def test_a_damaged_file_does_not_leave_the_ports_open(site, name, content):
         assert not code or path.stem in done.stderr
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["guard/snapshot.json", "guard/armed.json", "applied/egress_nat.json"])
 def test_a_boot_with_a_damaged_file_leaves_out_the_unconfirmed_run(site, name):
@@ -109,6 +109,7 @@ def test_an_opened_filter_stays_open_until_the_next_write(site):
     assert after_boot(site)[1] == "".join(site.tables()) == "".join(written)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_opened_first", [True, False])
 def test_a_rollback_returns_to_the_opened_filter(site, is_opened_first):

@@ -181,6 +181,7 @@ def test_the_service_closes_the_ports_again(site, damage):
     assert site.tables() == []
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("old", [[], [FOR_OFFICE]])
 def test_the_service_leaves_a_rollback_as_it_is(site, old):

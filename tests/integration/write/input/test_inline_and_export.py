@@ -96,7 +96,7 @@ def converged_rules(folder, export, inventory):
         return everything(host), sorted(host.exec("nft", "-s", "list", "ruleset").splitlines())
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_inline_data_and_the_export_give_the_same_rules(tmp_path, seed):

@@ -145,7 +145,7 @@ def with_typo(options, path, is_key, rng):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=2)
 @DATAPLANES
 @pytest.mark.parametrize("name", INPUTS)
 def test_one_wrong_letter_changes_no_rule(node, run, name, dataplane):

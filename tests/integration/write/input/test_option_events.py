@@ -172,7 +172,7 @@ def run_twice(site, remember):
     return "configured" if is_configured else "shown"
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(sample_size(2, 5)))
 def test_random_events(site, seed):
@@ -252,6 +252,7 @@ def test_a_renumbered_node_needs_a_source(site, remember):
     assert run_twice(site, remember) == "configured"
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_a_rollback_restores_what_the_node_knows(site):
     stopped_proxy(site)

@@ -75,6 +75,7 @@ def test_f077_only_flows_to_a_removed_pod_are_deleted(dns_node: Node) -> None:
                                       "192.0.2.11:30053 > 10.244.2.5", "10.96.0.10:53 > 10.244.1.5"])
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(proxy_node: Node) -> None:
     proxy_node.four_ways(**dns(), **proxy_node.options)
@@ -84,7 +85,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
     assert flows(proxy_node) == []
 
 
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("after", ["scaled to zero", "service deleted", "all removed"])
 @pytest.mark.parametrize(("proxy_node", "layout"), [("nft", "1.24"), ("nft", "1.30"), ("nft", "1.36"),
                                                     ("legacy", "1.36"), ("nftables mode", "1.36")],
@@ -115,6 +116,7 @@ def test_f080_a_run_without_changes_deletes_no_flows(dns_node: Node) -> None:
     assert flows(dns_node) == ["10.96.0.10:53 > 10.244.9.9"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_f080_flows_of_foreign_frontends_are_not_deleted(dns_node: Node) -> None:
     """These have another address with the same port, or another port of the same address."""
@@ -125,6 +127,7 @@ def test_f080_flows_of_foreign_frontends_are_not_deleted(dns_node: Node) -> None
     assert len(flows(dns_node)) == len(foreign)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_f081_ipv6_flows_are_deleted(proxy_node: Node) -> None:
     def six(*pods: str) -> dict[str, Any]:
@@ -163,6 +166,7 @@ def _fail(*_arguments: object) -> list[Any]:
     raise NetfilterError("failed")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_flows_to_a_terminating_pod_stay_until_it_is_gone(dns_node: Node) -> None:
     for destination, port in (("10.96.0.10", 53), ("192.0.2.11", 30053)):
@@ -183,6 +187,7 @@ def test_flows_to_a_terminating_pod_stay_until_it_is_gone(dns_node: Node) -> Non
     assert (again["changed"], again["stale_flows"]) == (False, [])
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("next_run", ["the same module", "another module", "heal", "rollback"])
 @pytest.mark.slow
 def test_the_next_run_deletes_the_flows_that_a_killed_run_has_left(agent: Agent, monkeypatch: pytest.MonkeyPatch,

@@ -182,6 +182,7 @@ def test_a_replacement_maintains_the_rules_and_warns_that_nothing_listens(old_no
     assert "localhost" not in ruleset(old_node)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("addresses", "is_rejected"), [
     ([], True), (["0.0.0.0/0"], True), (["127.0.0.2/32"], True), (["primary", "127.0.0.0/8"], False)])

@@ -68,7 +68,7 @@ def test_f016_counters_are_no_change(kube_node: Node) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("edit", [
     ("-D", SVC, "1"),

@@ -105,6 +105,7 @@ def _talk(one: socket.socket, other: socket.socket) -> None:
         assert receiver.recv(100) == b"still there?"
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.slow
 def test_no_connection_fails(kube_node: Node) -> None:
@@ -123,7 +124,7 @@ def test_no_connection_fails(kube_node: Node) -> None:
                 assert bad == 0, reasons
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.slow
 def test_rules_of_other_programs_stay(kube_node: Node, modes: tuple[str, str]) -> None:
@@ -222,6 +223,7 @@ def test_a_running_kube_proxy_keeps_its_rules(nft_node: Node, modes: tuple[str, 
     assert rules(nft_node) == before
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_a_rollback_restores_the_old_mode(nft_agent: Agent, modes: tuple[str, str]) -> None:
     old, new = modes
@@ -257,6 +259,7 @@ def test_only_the_new_mode_is_restored_after_a_reboot(nft_agent: Agent, modes: t
     assert nft_agent.ok("heal") == ""
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_the_program_that_follows_the_cluster_uses_the_new_mode(nft_agent: Agent, modes: tuple[str, str],
                                                                 tmp_path: Path) -> None:

@@ -149,6 +149,7 @@ def test_a_guard_for_another_module_keeps_the_table(nft_agent: Agent) -> None:
     assert "table ip kube-proxy" in nft_agent.node.exec("nft", "list", "tables")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("damage", ["flush ruleset", "flush chain ip kube-proxy nat-prerouting"])
 def test_heal_restores_the_table(nft_agent: Agent, damage: str) -> None:

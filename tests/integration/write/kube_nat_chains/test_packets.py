@@ -105,6 +105,7 @@ def test_source_ranges(network: PodNetwork) -> None:
         assert replying_server(network.client, "tcp", "198.51.100.5", 80) == expected
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 def test_session_affinity_and_balancing(network: PodNetwork) -> None:
     apply(network, LOCAL, REMOTE)

@@ -143,6 +143,7 @@ def test_node_name_defaults_to_the_host_name(nft_node: Node) -> None:
     assert port_chain("SVL") in nft_node.save("ipv4")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.slow
 def test_a_large_change_is_split_into_several_restores(kube_node: Node, shims: Shims,
@@ -171,6 +172,7 @@ def test_a_large_change_is_split_into_several_restores(kube_node: Node, shims: S
     assert ours("".join(kube_node.saves().values())) == []
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.slow
 def test_f074_editing_a_long_chain_gives_the_same_order_as_a_new_chain(kube_node: Node) -> None:

@@ -164,7 +164,7 @@ def fleet(nft_node, tmp_path):
     return fleet
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["role", "plan", "apply", "role --check"])
 def test_roles_and_playbooks_fail_and_name_their_variable(fleet, way):

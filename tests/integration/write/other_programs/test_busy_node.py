@@ -90,6 +90,7 @@ def test_a_guard_rolls_back(nft_agent, mode):
     assert rules(nft_agent.node, mode) == before
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @MODES
 def test_the_agent_restores_flushed_rules(nft_agent, mode):
@@ -118,6 +119,7 @@ def test_follow_applies_a_change_with_the_rights_of_its_unit(nft_agent, monkeypa
     assert "--to-destination 10.244.2.1:" in nft_agent.node.save("ipv4")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @MODES
 def test_a_write_that_the_other_program_surprises_is_planned_again(nft_agent, mode, monkeypatch):

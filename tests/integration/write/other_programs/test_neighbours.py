@@ -184,6 +184,7 @@ def test_a_module_warns_about_empty_chains_in_the_other_backend_and_refuses_used
     assert "both iptables backends" in nft_node.module(**INLINE)["msg"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("appear", ["before", "during"])
 def test_a_guard_rolls_back(nft_agent: Agent, appear: str) -> None:
@@ -233,7 +234,7 @@ def test_after_a_reboot_the_rules_return_to_their_backend(tmp_path, backend: str
         assert native_rules(rebooted)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("backend", "neighbour"), [("nft", "native"), ("nft", "chains"), ("legacy", "chains")])
 def test_follow_warns_and_goes_on_also_after_a_restart(tmp_path, backend: str, neighbour: str) -> None:

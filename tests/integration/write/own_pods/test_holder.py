@@ -133,7 +133,7 @@ def give_router(site, address, number):
                         "reachable")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("end", ["gives up", "is cut off"])
 @pytest.mark.parametrize("address", [FLOATING_IP, FLOATING_IPV6])

@@ -100,6 +100,7 @@ def test_a_large_table_is_read_after_it_is_restored(nft_node: Node, shims: Shims
     assert shims.log("calls") == ["list", "-f", "list"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_the_guard_of_a_first_write_stays_armed_until_the_rules_are_gone(nft_agent: Agent, shims: Shims,

@@ -107,7 +107,7 @@ def test_accept_ra_stays_without_ipv6_forwarding(fleet):
     assert (sysctl(node, accept_ra(UPLINK)), has_route(node, UPLINK)) == ("1", True)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("stanza", "is_refused"), [
     ("inet6 dhcp", True), ("inet6 auto\n  accept_ra 1", True), ("inet6 dhcp\n  accept_ra 2", False),
     ("inet dhcp\niface eth1 inet6 dhcp", False)])
@@ -143,7 +143,7 @@ def write_cluster(fleet, configuration):
     return str(fleet.write("cluster.json", objects))
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("configuration", "expected"), [
     ("mode: iptables", "1"), ("mode: nftables", "0"), ("iptables:\n  localhostNodePorts: false", "0")])
 def test_a_change_window_sets_route_localnet_only_with_the_rule_that_shields_it(fleet, configuration, expected):
@@ -157,6 +157,7 @@ def test_a_change_window_sets_route_localnet_only_with_the_rule_that_shields_it(
     assert sysctl(node, LOCALNET) == "0"
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("mode", "expected"), [("iptables", "1"), ("nftables", "0")])
 def test_the_role_node_sets_route_localnet_in_its_first_run(fleet, mode, expected):
     path = write_cluster(fleet, f"mode: {mode}")

@@ -34,6 +34,7 @@ def test_node_takes_the_variables_of_its_roles_and_refuses_bad_values(nft_node, 
     assert (tmp_path / "sysctl.conf").exists()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("role", "entries"), [
     ("node", {**FLOATING, "node_calico_nat": True, "node_prerequisites": False, "node_persistence": False}),
     ("calico_nat", FLOATING), ("kube_nat", {"kube_nat_allowed_external_ips__web": ["198.51.100.0/24"]})])

@@ -41,7 +41,7 @@ def site(fleet, *plays):
     return str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": roles} for roles in plays]))
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("option", "selected"), SELECTIONS, ids=[option for option, _roles in SELECTIONS])
 def test_a_tag_selects_its_role_alone_and_in_the_role_node(fleet, option, selected):
     ran = []

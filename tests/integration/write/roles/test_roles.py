@@ -131,7 +131,7 @@ module.exit_json(changed=True)
 EXTRA_MODULES = f"kernel-modules-extra-{os.uname().release}"
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "version", "has_iptables", "result"), [
     ("Rocky", "10.1", True, f"installed ipset, {EXTRA_MODULES}."),

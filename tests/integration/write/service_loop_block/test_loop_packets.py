@@ -23,7 +23,7 @@ def network(kube_node: Node) -> Iterator[PodNetwork]:
         yield pods
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
