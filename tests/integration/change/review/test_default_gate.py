@@ -78,7 +78,7 @@ class Site:
             path.unlink()
 
     def changes(self, objects, calico=None, hosts=("node1", "node2"), gate=None, shown=None, **options):
-        witnesses._NOTES.clear()
+        witnesses.STATE.witnesses.clear()
         for name in hosts:
             modules = self._modules(name, objects, options, (calico or {}).get(name, {}))
             plan = modules.plan()
