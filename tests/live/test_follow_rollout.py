@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from live.binaries import binary
+from live.rollout import Connection, Observer, Rollout
 from support.drivers.role import drive
 from support.fakes.cluster_api import TOKEN, cluster_api
 from support.harness.ansible_cli import run_ansible
@@ -30,7 +31,6 @@ from support.harness.node import node
 from support.harness.playbooks import PlaybookRun, run_playbook
 from support.harness.systemd_machine import SITE, SystemdMachine, systemd_machine
 from support.harness.waiting import wait_until
-from support.networks.rollout import Connection, Observer, Rollout
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The content of the HTML page. tests/integration/change/review/test_report_page.py opens it in a browser."""
+"""The content of the HTML page. tests/integration/change/playbooks/test_report_page.py opens it in a browser."""
 
 from __future__ import annotations
 
