@@ -17,7 +17,8 @@ runpy.run_path(sys.argv.pop(1), run_name="__main__")"""
 
 
 def test_sources_are_compiled_once(tmp_path):
-    (tmp_path / "nodenet.pyz").write_bytes(agent_archive()[0])
+    # With another hash, the archive gets no bytecode that an earlier play has left on this machine.
+    (tmp_path / "nodenet.pyz").write_bytes(b"#\n" + agent_archive()[0])
     done = subprocess.run([sys.executable, "-I", "-S", "-c", PRINT_COMPILED, tmp_path / "nodenet.pyz", "--help"],
                           capture_output=True, text=True, check=True)
     counts = Counter(line.partition("/module_utils/")[2] for line in done.stderr.splitlines())
