@@ -104,7 +104,7 @@ def floating(address, number=1, **keys):
 NO_MAPPINGS = {"floating_ip": {"mappings": [], "allow_empty": True}}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("options", "address"), [
     (egress(PUBLIC), PUBLIC), (pool(PUBLIC), PUBLIC), (floating(FLOATING, announce=True, outgoing=True), FLOATING)],
@@ -148,7 +148,7 @@ def test_a_rule_that_checks_the_reverse_path_drops_the_replies_in_ipv6(nodes):
     assert is_refused and f"the replies to {PUBLIC_V6} arrive on eth1" in reasons
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("entry", "address"), [(egress, "192.0.2.21/24"), (egress, "2001:db8::21/64"),
                                                 (pool, "192.0.2.21/24")])

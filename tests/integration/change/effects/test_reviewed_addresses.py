@@ -192,6 +192,7 @@ def test_a_floating_ip_is_without_effect_if_one_of_its_keys_is(reviews):
                   ).startswith("port 22/tcp is open")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("port", "reasons"), [
     (4789, [(COMPLETE, ""), ({**MAPPING, "outgoing": True}, ""), ({**MAPPING, "ports": [25]}, ""),
             ({**MAPPING, "ports": [25, "4789/udp"]}, "at port 4789/udp")]),

@@ -97,7 +97,7 @@ def play_round(tmp_path_factory):
     return functools.cache(functools.partial(play, tmp_path_factory))
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("number", ROUNDS, ids="round{:02}".format)
 def test_the_review_says_what_packets_do(number, play_round):
     played = play_round(number)

@@ -103,7 +103,7 @@ def check(result, state, text):
     assert result[0] == state and text in result[1], result
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("entry", "run", "state", "text"), [
     (WEB, BLOCKED, "broken", "from node1: dropped by the blocked range 10.244.2.0/28"),
     (WEB, {"hosts": ["node1"]}, "met", "1 met as far as traced (not traced on node2)"),

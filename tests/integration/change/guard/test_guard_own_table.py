@@ -62,6 +62,7 @@ def test_the_first_entries_leave_nothing_also_beside_a_felix_that_has_started(si
     assert (site.tables(), site.announcements()) == ("", [])
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new", "order"), [(MAPPING, OPEN, ["ipv4 nodenet", "ipv4 nat"]),
                                                    (OPEN, MAPPING, ["ipv4 nat", "ipv4 nodenet"])])

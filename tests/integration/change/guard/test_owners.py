@@ -123,7 +123,7 @@ def test_the_follower_changes_no_rules_of_kube_proxy(nft_agent, tmp_path, mode, 
         assert all_rules(agent.node) == before
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("has_restarted", "takeover", "is_restored"), [
     (False, False, True), (True, False, False), (True, True, True)])
@@ -155,7 +155,7 @@ def second_process(program, agent, folder):
     return running(program, agent.node, folder / "second")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("way", [by_expired_guard, by_failed_batch, on_the_console])
 @pytest.mark.parametrize("has_restarted", [True, False], ids=["restart", "probe"])

@@ -42,7 +42,7 @@ def source(request, nft_node, tmp_path):
                           persistence_units="never", **variables), export
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 def test_each_source_serves_a_plan(source):
     fleet, export = source

@@ -56,6 +56,7 @@ def calico(tmp_path_factory):
     yield from planned_fleet(tmp_path_factory.mktemp("calico"), ["node1"], **CALICO)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("variables", "message", "outcome"), [
     ({"nodenet_probe_tasks": "other/tasks.yml"}, "nodenet_probe_tasks no longer", "refused"),

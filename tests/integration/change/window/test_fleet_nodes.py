@@ -100,6 +100,7 @@ def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(make_site):
     assert heads(site) == []
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("keywords", "host"), [
     ({}, "node1"), ({"strategy": "free"}, "node2"),

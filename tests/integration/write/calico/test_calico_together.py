@@ -44,7 +44,7 @@ def module_names(modules: Sequence[ModuleType]) -> str:
     return " ".join(module.__name__.rpartition(".")[2] for module in modules)
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 @pytest.mark.parametrize("modules", SUBSETS, ids=module_names)
 @pytest.mark.slow

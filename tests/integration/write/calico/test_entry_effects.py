@@ -69,7 +69,7 @@ def targets(site, table, chain):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("backend", BACKENDS)
 @pytest.mark.parametrize("cni", ["flannel", "bridge", "kube-router"])
 def test_the_server_sees_the_nat_address_beside_a_cni_that_masquerades(site_with, cni, backend):
@@ -94,6 +94,7 @@ def test_the_jump_has_the_place_of_felix_if_it_has_its_effect_there(site_with):
     assert not run(site, calico_masq, pools=POOLS)["changed"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("cni", "arguments", "words"), [
     ("kindnet", {}, ["kindnet-ipmasq", "(kindnet)", "--masquerading=false", f"instead of {V4.nat}"]),

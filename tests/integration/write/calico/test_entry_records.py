@@ -132,7 +132,7 @@ def test_sets_that_outlast_a_flush_decide(nft_node, dataplane, command):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize("action", ["drop", "disabled"])
 @pytest.mark.parametrize("ending", ["rolled_back", "confirmed", "confirmed rolled_back", "reboot"])

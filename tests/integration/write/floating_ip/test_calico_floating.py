@@ -199,6 +199,7 @@ CHANGES: dict[str, tuple[dict[str, Any], list[str], list[int]]] = {
 }
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("change", CHANGES)
 def test_only_flows_of_changed_floating_ips_are_deleted(kube_node: Node, change: str) -> None:

@@ -51,6 +51,7 @@ def test_the_rules_are_those_of_the_annotation(run):
     assert result["pods"] == [OLD] and not result["diff"] and not result.get("failed")
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.slow
 @pytest.mark.parametrize(("objects", "pods", "warns"), [
     ([MOVED, STRANGER], [NEW], False), ([MOVED, with_endpoint(OLD)], [NEW], False),

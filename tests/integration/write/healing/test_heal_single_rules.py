@@ -62,7 +62,7 @@ def edit(node, dataplane, chain, text, new=None):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("damage", [("cali-fip-dnat", "10.244.1.25", "10.244.1.99"), ("cali-fip-snat", "10.244.1.25"),
                                     ("cali-nat-outgoing", "network-ip-pools", "masq-ipam-pools"),

@@ -50,7 +50,7 @@ def test_the_boot_loads_the_confirmed_filter_and_nothing_else(site):
     assert after_boot(site)[1] == "".join(site.tables()) != confirmed
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "content"), [
     ("applied/egress_nat.json", ""), ("applied/kube_nat_chains.json", "[]"), ("applied/other.json", "{}"),

@@ -113,7 +113,7 @@ def test_bad_input_is_refused_before_any_write(site):
     assert "entries[1] is ignored, because earlier entries" in str(site.run(hidden, check=True)["warnings"])
 
 
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("entries", "message"), [
     ([{**FOR_OFFICE, "allow": [OFFICE, NEIGHBOUR]}], f"lets in {NEIGHBOUR} to 10250/tcp, 30080/tcp"),

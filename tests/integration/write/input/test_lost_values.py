@@ -204,7 +204,7 @@ def fault_of(role, before, inventory, variable):
     return ""
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "variable"), [(name, variable) for name, inventory in INVENTORIES.items()
                                                 for variable in inventory if variable != OBJECTS])

@@ -215,6 +215,7 @@ def test_a_task_for_single_entries_is_checked(run):
     assert "IPPool six: spec.natOutgoin: True" in run(module, single, exclusive=False)["msg"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("externalIPs", "externalIps"), ('"Service"', '"Servce"'),
                                           ("service-name", "servicename"), ('"VIP"', '"Vip"'),

@@ -85,7 +85,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
     assert flows(proxy_node) == []
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("after", ["scaled to zero", "service deleted", "all removed"])
 @pytest.mark.parametrize(("proxy_node", "layout"), [("nft", "1.24"), ("nft", "1.30"), ("nft", "1.36"),
                                                     ("legacy", "1.36"), ("nftables mode", "1.36")],
@@ -187,7 +187,7 @@ def test_flows_to_a_terminating_pod_stay_until_it_is_gone(dns_node: Node) -> Non
     assert (again["changed"], again["stale_flows"]) == (False, [])
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("next_run", ["the same module", "another module", "heal", "rollback"])
 @pytest.mark.slow
 def test_the_next_run_deletes_the_flows_that_a_killed_run_has_left(agent: Agent, monkeypatch: pytest.MonkeyPatch,

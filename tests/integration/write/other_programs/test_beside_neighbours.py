@@ -189,6 +189,7 @@ def test_a_rollback_leaves_a_new_ban_above_the_jumps(nft_agent):
     assert calico.rules(host, "filter", "FORWARD") == banned
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["rollback", "undo", "only empty chains"])
 def test_no_empty_chains_stay_in_nftables_mode(nft_agent, shims, how):

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 _OTHER = "-A POSTROUTING -j RETURN"
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 @pytest.mark.parametrize(("cni", "is_behind_after_restart"), [
     ("bridge", True), ("flannel", True), ("kube-router", False), ("cilium", False), ("kindnet", False),

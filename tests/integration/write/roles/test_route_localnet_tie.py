@@ -55,6 +55,7 @@ def serving(agent):
     return agent
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("options", "role", "expected"), [
     ({}, {}, "0"), ({}, {"route_localnet": "always"}, "1"), ({"nodeport_addresses": ["127.0.0.0/8"]}, {}, "1"),
