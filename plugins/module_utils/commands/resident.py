@@ -48,7 +48,7 @@ _IDLE_SECONDS, _MOST_SECONDS = 30, 3600
 #: Seconds between two looks at the socket's file, and for a client to send a message.
 _CHECK_SECONDS, _CLIENT_SECONDS = 0.5, 10
 #: The work of a larger process costs more than its start, and its memory would be missed.
-_MOST_KILOBYTES = 200_000
+_MOST_BYTES = 200_000_000
 #: What a write needs besides the code of a look. It is imported while the controller judges.
 #: The processes of a guard keep no bytecode, so the last line compiles theirs.
 _CODE_OF_WRITE = ("commands.client_process", "commands.steps", "commands.trials", "commands.commit_guard",
@@ -63,7 +63,9 @@ def stay() -> dict[str, str]:
     archive: Any = __spec__.loader
     # Without such a file, Mitogen or another program that keeps its imports has started this module.
     ansible_zip = getattr(getattr(basic.__spec__, "loader", None), "archive", "")
-    is_small = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss <= _MOST_KILOBYTES
+    # The peak in getrusage() includes the program that has started this one.
+    with open("/proc/self/statm", "rb") as pages:
+        is_small = int(pages.read().split()[1]) * resource.getpagesize() <= _MOST_BYTES
     is_alone = threading.active_count() == 1
     if not (os.geteuid() == 0 and ansible_zip and is_small and is_alone and kept_code.is_usable()):
         return {}

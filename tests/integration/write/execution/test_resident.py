@@ -65,11 +65,11 @@ class Site:
         process.stdin.close()
         return process
 
-    def start(self, arguments, speed=1.0):
+    def start(self, arguments, speed=1.0, prefix=()):
         """Return the result of an execution that may leave a resident process. ``speed``: that of its clock."""
         shutil.copy(self.folder / "ansible.zip", self.folder / "payload.zip")
         return result_of(self.python(["-c", START, self.folder / "payload.zip", str(speed)],
-                                     json.dumps({"ANSIBLE_MODULE_ARGS": {**arguments, MAY_STAY: True}})))
+                                     json.dumps({"ANSIBLE_MODULE_ARGS": {**arguments, MAY_STAY: True}}), prefix))
 
     def ask(self, arguments, prefix=()):
         source = (TOP / "plugins/modules/_ask_resident.py").read_text()
@@ -147,6 +147,11 @@ def test_a_check_and_a_run_without_changes_leave_no_process(site, socket):
     assert RESIDENT not in site.start(site.arguments(9004))
     assert RESIDENT not in site.start({**site.arguments(9005), "_ansible_check_mode": True})
     assert set(site.kept.glob("*.socket")) == sockets
+
+
+def test_the_memory_of_the_program_that_starts_the_module_does_not_count(site):
+    large = [sys.executable, "-c", "import os, sys; kept = b'x' * 250_000_000; os.execv(sys.argv[1], sys.argv[1:])"]
+    assert RESIDENT in site.start(site.arguments(9007), speed=10, prefix=large)
 
 
 @pytest.mark.parametrize("cause", ["idle", "removal"])
