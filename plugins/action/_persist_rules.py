@@ -9,7 +9,7 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 
-from ..module_utils.commands.module_exit import WARNINGS
+from ..module_utils.runs.module_exit import WARNINGS
 from ..plugin_utils.common.runtime.private_names import remove_sent_files
 from ..plugin_utils.common.runtime.python import run_on_node
 from ..plugin_utils.common.terminal import escaping

@@ -11,7 +11,7 @@ from typing import Any
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.agent.last_applied import MODULE_ORDER
-from ..module_utils.commands.internal_options import packed
+from ..module_utils.runs.internal_options import packed
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.look.connection import server_of

@@ -21,7 +21,6 @@ from ..module_utils.audit.audit import ModuleAudit
 from ..module_utils.audit.unused import UNUSED_NOT_COMPARED
 from ..module_utils.cluster.file import read_file
 from ..module_utils.cluster.workloads import Workloads
-from ..module_utils.commands.arguments import ARGUMENTS
 from ..module_utils.commands.node_audit import (
     TRACEBACKS,
     AuditRequest,
@@ -38,6 +37,7 @@ from ..module_utils.finding import FAILED, Finding, worst_verdict
 from ..module_utils.messages import printable, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
 from ..module_utils.reconcile.result import SUMMARY, RunResult
+from ..module_utils.runs.arguments import ARGUMENTS
 from ..modules.node_audit import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, given_options
 from ..plugin_utils.common.bundles.saves import find_node

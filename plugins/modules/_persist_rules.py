@@ -94,9 +94,9 @@ RETURN = r"""
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.agent_options import PersistOptions
-from ..module_utils.commands.module_exit import WARNINGS, exit_with
+from ..module_utils.agent.agent_options import PersistOptions
 from ..module_utils.commands.persist_rules import run
+from ..module_utils.runs.module_exit import WARNINGS, exit_with
 
 
 def main() -> None:

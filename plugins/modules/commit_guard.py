@@ -345,7 +345,7 @@ status:
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.commands.commit_guard import GuardOptions, run
-from ..module_utils.commands.module_exit import exit_with, warn_of
+from ..module_utils.runs.module_exit import exit_with, warn_of
 
 
 def main() -> None:

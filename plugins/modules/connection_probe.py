@@ -81,7 +81,7 @@ detail:
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.commands.connection_probe import ProbeOptions, probe_connection
-from ..module_utils.commands.module_exit import exit_with
+from ..module_utils.runs.module_exit import exit_with
 
 
 def main() -> None:

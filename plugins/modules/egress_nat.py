@@ -216,9 +216,9 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.internal_options import public_arguments
 from ..module_utils.commands.run_module import run_module
 from ..module_utils.egress.module import EGRESS_NAT
+from ..module_utils.runs.internal_options import public_arguments
 
 
 def main() -> None:

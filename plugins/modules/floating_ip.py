@@ -301,11 +301,11 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.internal_options import public_arguments
 from ..module_utils.commands.run_module import run_module
 from ..module_utils.felix.entries.task import with_single_entries
 from ..module_utils.felix.floating_ips.entries import FLOATING_IP_ENTRIES
 from ..module_utils.felix.floating_ips.module import FLOATING_IP
+from ..module_utils.runs.internal_options import public_arguments
 
 
 def main() -> None:

@@ -57,7 +57,7 @@ kept_servers:
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils.commands.ipvs_cleanup import clean_up_ipvs
-from ..module_utils.commands.module_exit import exit_with, warn_of
+from ..module_utils.runs.module_exit import exit_with, warn_of
 
 
 def main() -> None:

@@ -368,9 +368,9 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.internal_options import public_arguments
 from ..module_utils.commands.run_module import run_module
 from ..module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ..module_utils.runs.internal_options import public_arguments
 
 
 def main() -> None:

@@ -131,8 +131,8 @@ detected:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.module_exit import WARNINGS, exit_with
 from ..module_utils.commands.nftables_readiness import check_readiness, readiness_arguments
+from ..module_utils.runs.module_exit import WARNINGS, exit_with
 
 
 def main() -> None:

@@ -132,8 +132,8 @@ installed:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.module_exit import exit_with, warn_of
 from ..module_utils.commands.node_agent import NodeAgentOptions, run
+from ..module_utils.runs.module_exit import exit_with, warn_of
 
 
 def main() -> None:

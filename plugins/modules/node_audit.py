@@ -119,8 +119,8 @@ from ansible.module_utils.basic import AnsibleModule
 def main() -> None:
     """Run the module."""
     # Each playbook reads the documentation above, and must not load the audit for that.
-    from ..module_utils.commands.module_exit import exit_with
     from ..module_utils.commands.node_audit import respond
+    from ..module_utils.runs.module_exit import exit_with
 
     module = AnsibleModule(argument_spec={
         "snapshot": {"type": "dict", "default": {}},

@@ -161,8 +161,8 @@ notes:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.module_exit import exit_with
 from ..module_utils.commands.packet_trace import TraceOptions, trace_packet
+from ..module_utils.runs.module_exit import exit_with
 
 
 def main() -> None:

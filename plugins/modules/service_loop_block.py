@@ -218,11 +218,11 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..module_utils.commands.internal_options import public_arguments
 from ..module_utils.commands.run_module import run_module
 from ..module_utils.felix.entries.task import with_single_entries
 from ..module_utils.felix.service_loops.entries import SERVICE_LOOP_ENTRIES
 from ..module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
+from ..module_utils.runs.internal_options import public_arguments
 
 
 def main() -> None:

@@ -19,9 +19,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.outlook import outlook
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import validated_run
+from ansible_collections.metal.nodenet.plugins.module_utils.review import causes
+from ansible_collections.metal.nodenet.plugins.module_utils.review.outlook import outlook
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.module_run import validated_run
 from support.harness.node import enter_namespace, node
 from support.samples.builders import endpoint_slice, service
 

@@ -21,9 +21,9 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.testing import patch_module_args
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.internal_options import packed
 
 
 def main(arguments: dict[str, Any], name: str = "kube_nat_chains") -> dict[str, Any]:

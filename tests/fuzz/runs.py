@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed, unpacked
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, DesiredState
@@ -27,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns, ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.internal_options import packed, unpacked
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_host_ips,
     calico_masq,

@@ -39,7 +39,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Policy,
     Workloads,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.used_names import USED_NAMES, store_used_names
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expectation import read_expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.records import (
     EntryTargets,
@@ -49,6 +48,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.trials.
     TrialTarget,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.used_names import USED_NAMES, store_used_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector

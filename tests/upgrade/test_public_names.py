@@ -17,10 +17,10 @@ from typing import Any
 
 import yaml
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import _parser
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.variable_table import PLAYBOOK_VARIABLES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.all_codes import audit_codes, readiness_codes
 from support.harness.fleet import TOP

@@ -151,7 +151,7 @@ def _restore_rules(command: str, state_dir: StateDir) -> bool:
 
         return (open_filter if command == "open-filter" else restore_filter)(state_dir, log)
     from ..agent.healing.heal import heal, restore
-    from .pod_service import follow_pods_if_needed, start_if_missing
+    from ..agent.pod_service import follow_pods_if_needed, start_if_missing
 
     if command == "heal":
         return all([heal(state_dir, log), start_if_missing(state_dir, log)])

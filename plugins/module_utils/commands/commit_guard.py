@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from ..agent.agent_options import AgentOptions
 from ..agent.commit_confirm import guard, own_trials, rollback, runs
 from ..agent.commit_confirm.agent_check import check_guard
 from ..agent.commit_confirm.arming import arm
@@ -20,8 +21,10 @@ from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
 from ..agent.commit_confirm.history import History, describe_later, last_outcome, status, why_not_armed
 from ..agent.commit_confirm.steps import diff_steps
+from ..agent.installation import install
 from ..agent.installed_agent import check_agent
 from ..agent.lock import keep_only, locked
+from ..agent.pod_service import follow_pods_if_needed
 from ..messages import join_first
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.process import run_to_completion
@@ -29,9 +32,6 @@ from ..option_table import option
 from ..reconcile.failure import ReconcileError
 from ..reconcile.states import check_numbers
 from ..stored.format import StateError
-from .agent_options import AgentOptions
-from .node_agent import install
-from .pod_service import follow_pods_if_needed
 
 Result = dict[str, Any]
 Warn = Callable[[str], None]

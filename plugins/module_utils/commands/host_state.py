@@ -10,13 +10,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from ..agent.installation import archive_hash
 from ..option_table import OptionTable, option
 from ..state_dir import read_text
 from ..sysctl_files import path_of, saved_value
 from ..system.changes import file_value
 from ..system.end_state import ABSENT, ItemKind, presence
 from ..system.units import state_at_boot, state_now
-from .node_agent import archive_hash
 from .prepare_node import br_netfilter_state, tool_state
 
 
@@ -47,5 +47,5 @@ _READERS: dict[ItemKind, Callable[[str], str]] = {
     ItemKind.UNIT: lambda path: file_value(read_text(path)),
     ItemKind.UNIT_AT_BOOT: lambda path: state_at_boot(os.path.basename(path)),
     ItemKind.UNIT_NOW: lambda path: state_now(os.path.basename(path)),
-    ItemKind.AGENT: archive_hash,
+    ItemKind.AGENT: lambda path: archive_hash(path) or ABSENT,
     ItemKind.STORED_CONFIGURATION: lambda path: presence(os.path.exists(path))}

@@ -12,7 +12,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ..cluster.node_addresses import fixed_addresses
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.network import NETWORK
-from .module_exit import exit_with
+from ..runs.module_exit import exit_with
 
 
 def main() -> None:

@@ -20,12 +20,14 @@ from ..agent.earlier_runs import last_configuration
 from ..agent.healing.markers import MarkerCheck
 from ..agent.last_applied import MODULE_ORDER
 from ..agent.last_input import recorded_params
+from ..agent.last_rules import check_again
 from ..agent.pod_entries import with_present_markers
 from ..expectations.reasons import Reasons, translator
 from ..expectations.results import BY_FLOATING_IP, BY_SERVICE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.from_kernel import KernelState
 from ..reconcile.all_rules import read_all_rules
+from ..runs.rule_modules import definition_of
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..trace.compare.other_networks import service_on
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
@@ -34,8 +36,6 @@ from ..trace.model.packets import NEW, Branch, Packets
 from ..trace.model.ranges import ANY, only, single
 from ..trace.model.rules import UNKNOWN
 from ..trace.model.values import network_ranges, protocol_number
-from .last_rules import check_again
-from .rule_modules import definition_of
 
 #: Seconds for all traces. Later connections get no ends.
 _TIME_LIMIT = 60

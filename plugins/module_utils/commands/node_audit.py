@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, TypedDict
 
 from ..agent.commit_confirm import runs
 from ..agent.earlier_runs import read_earlier_runs
+from ..agent.follow.health import read_follower, read_pods_of_entries
 from ..agent.modules import MODULES
 from ..agent.own_entries import has_own_entries, has_pod_names
 from ..audit.audit import ModuleAudit, Read, audit
@@ -42,9 +43,8 @@ from ..node_state.parts.follower import FOLLOWER, POD_FOLLOWER
 from ..node_state.parts.health_checks import ask_health_checks
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
+from ..runs.privileges import lacks_net_admin
 from ..state_dir import DEFAULT_PATH, StateDir
-from .follower_health import read_follower, read_pods_of_entries
-from .privileges import lacks_net_admin
 
 #: What a copy of the node's state has besides the parts of ``node_state``.
 MORE_PARTS = (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)

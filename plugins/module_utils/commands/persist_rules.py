@@ -10,11 +10,15 @@ import shutil
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from ..agent.agent_options import PersistOptions
 from ..agent.commit_confirm.agent_check import AgentCheckError, check_once
+from ..agent.installation import archive_hash
 from ..agent.installed_agent import agent_path
 from ..agent.launcher import UNIT_LAUNCHER, lasting_python
+from ..agent.pod_service import follow_pods_if_needed
 from ..netfilter.errors import NetfilterError
 from ..reconcile.owner import SERVICE_MODULE
+from ..runs.stored_services import forget_services
 from ..state_dir import APPLIED, FOLLOW
 from ..stored.format import StateError
 from ..system.boot_order import units_before_filter
@@ -24,9 +28,6 @@ from ..system.system_change import AGENT
 from ..system.unit_texts import FILTER, FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
 from ..system.units import SystemdUnits, service_manager, show_units
 from . import node_agent
-from .agent_options import PersistOptions
-from .pod_service import follow_pods_if_needed
-from .stored_services import forget_services
 
 #: The timer comes first: it could start its service again.
 _HEALING = (HEAL_TIMER, HEAL_SERVICE)
@@ -78,7 +79,7 @@ def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callabl
     if options.state != "forgotten":
         changes.leaves(ItemKind.AGENT, agent_path(options.directory),
                        options.agent_sha256 if options.state == "present" else ABSENT,
-                       node_agent.archive_hash(agent_path(options.directory)))
+                       archive_hash(agent_path(options.directory)) or ABSENT)
     result = node_agent.run(node_agent.NodeAgentOptions.from_params(options.to_params(), options.check_mode), warn)
     if result["changed"]:
         changes.describe(f"{options.state_dir}: {_AGENT_CHANGES[options.state]}")

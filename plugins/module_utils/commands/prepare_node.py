@@ -25,8 +25,7 @@ from ..system.changes import SystemChanges
 from ..system.end_state import ABSENT, END_STATE, PRESENT, ItemKind, presence
 from ..system.localnet import LocalnetRequest, PlannedRun, asks_for_localhost, reconcile_localnet
 from ..system.localnet_options import AFTER_RULES, ALONE
-from ..system.system_change import KERNEL_MODULE, SYSCTL
-from .prepare_options import (
+from ..system.prepare_options import (
     BR_NETFILTER,
     BRIDGE_CALLS,
     LOADED,
@@ -37,6 +36,7 @@ from .prepare_options import (
     NeededSysctl,
     PrepareOptions,
 )
+from ..system.system_change import KERNEL_MODULE, SYSCTL
 
 _IP_FORWARD = NeededSysctl("net.ipv4.ip_forward", "prerequisites_ip_forward",
                            "the node does not forward IPv4 packets between pods and other networks")

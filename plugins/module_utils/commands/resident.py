@@ -51,7 +51,7 @@ _CHECK_SECONDS, _CLIENT_SECONDS = 0.5, 10
 _MOST_BYTES = 200_000_000
 #: What a write needs besides the code of a look. It is imported while the controller judges.
 #: The processes of a guard keep no bytecode, so the last line compiles theirs.
-_CODE_OF_WRITE = ("commands.client_process", "commands.steps", "commands.trials", "commands.commit_guard",
+_CODE_OF_WRITE = ("system.client_process", "commands.steps", "commands.trials", "commands.commit_guard",
                   "agent.commit_confirm.agent_check", "agent.commit_confirm.arming",
                   "agent.commit_confirm.old_settings", "agent.commit_confirm.trial_phase",
                   "expectations.trials.clients", "expectations.trials.targets",
@@ -107,7 +107,7 @@ def _serve(listener: socket.socket, path: str, archive: CodeArchive, ansible_cod
 
 def _answer(listener: socket.socket, client: socket.socket, archive: CodeArchive) -> None:
     """Work in place of one client. An error before GO closes the connection, and nothing has run."""
-    from .client_process import become_like, root_peer
+    from ..system.client_process import become_like, root_peer
 
     listener.close()
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)

@@ -7,98 +7,20 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Mapping
-from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
-from ..agent.entry_session import run_entry_session
 from ..agent.last_applied import has_configuration
-from ..agent.pod_entries import POD_MODULES
-from ..agent.session import run_session
-from ..blanks import is_blank, read_blanks
-from ..cluster.fields import ObjectError
-from ..cluster.input import with_one_file
-from ..felix.detect.rules_on_node import in_nftables
-from ..felix.effects.records import EffectKind
-from ..felix.names import TABLE as CALICO_TABLE
-from ..finding import text_of
-from ..messages import first_names, printable
-from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES
-from ..netfilter.plan.client_blocks import BypassWarning
-from ..node_state.check_mode import CheckModeState
-from ..reconcile.context import RunContext
-from ..reconcile.dataplane import RunPlan
+from ..agent.pod_service import follow_pods_if_needed, stays_missing
+from ..netfilter.nftables.own_table import PREFIXES
 from ..reconcile.definition import ModuleDefinition
-from ..reconcile.drift import findings_of
-from ..reconcile.node_harm import BLOCKED_CLIENTS, DROPPED, HARMS
-from ..reconcile.reconcile import with_traffic
-from ..reconcile.result import LEFT_OUT, OFFER, OWN_SHA256, RunResult
-from ..reconcile.run import is_in_own_table, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import with_surroundings
+from ..runs.internal_options import unpacked
+from ..runs.module_exit import WARNINGS, exit_with
+from ..runs.module_run import run_once
 from ..state_dir import StateDir
-from ..system.saved_firewall import saved_rule_warnings
-from ..trace.compare.traffic import TrafficEffects
-from ..trace.model.limits import MOST_DESTINATIONS
-from .internal_options import unpacked
-from .last_rules import offer_last_rules
-from .module_exit import WARNINGS, exit_with, outcome_of
-from .pod_service import follow_pods_if_needed, stays_missing
-from .rule_modules import definition_of
-
-if TYPE_CHECKING:
-    from ..trace.compare.rows import ComparedRows
-
-#: Only in the result of a step: see ``Detection.origins``.
-ORIGINS = "nodenet_origins"
-_KINDS_OF_ENTRIES = {"calico_masq": EffectKind.POOL, "floating_ip": EffectKind.FLOATING_IP,
-                     "service_loop_block": EffectKind.BLOCKED_RANGE, "egress_nat": EffectKind.EGRESS,
-                     INGRESS_MODULE: EffectKind.INGRESS}
-
-
-class OpenResult:
-    """The result of a check that still lacks its effects on connections."""
-
-    def __init__(self, result: RunResult, context: RunContext) -> None:
-        self.result, self.context = result, context
-        #: The comparison of the module's own rules, if :meth:`complete` has needed it.
-        self.compared: ComparedRows | None = None
-
-    def complete(self, module: str, traffic: TrafficEffects | None, of_filter: OpenResult | None) -> dict[str, Any]:
-        """Return what ``module_result`` would have returned. Without ``traffic``, compare the module's own rules.
-
-        ``of_filter``: the result of ``ingress_filter``, if the same run changes its rules.
-        """
-        # A run without changes loads no code that compares traffic.
-        from ..reconcile.frontend_harms import frontend_harms
-
-        traffic = traffic or self._own_traffic()
-        result = with_traffic(self.result, traffic, self.context)
-        hashes = (summary.own_sha256() if summary.own_sha256 else summary.sha256
-                  for summary in (plan.summary() for plan in result.plans))
-        with self.context.timer.phase("traffic"):
-            harms = frontend_harms(module, result.plans, self.context, of_filter.result.plans if of_filter else ())
-        admits = any(harm.kind == BLOCKED_CLIENTS for harm in harms)
-        warnings = [warning for warning in self.context.warnings if not (admits and isinstance(warning, BypassWarning))]
-        return {**result.to_json(findings_of(module, result)), **_controller_fields(self.context),
-                OWN_SHA256: "".join(hashes), HARMS: [*self.context.reviewed.get(HARMS, ()), *map(list, harms)],
-                WARNINGS: [printable(text_of(warning)) for warning in warnings]}
-
-    def _own_traffic(self) -> TrafficEffects:
-        # A run without changes loads no code that compares traffic.
-        from ..trace.compare.row_fields import describe_rows
-        from ..trace.compare.rows import compared_rows
-
-        plan = run_plan(self.result.plans, self.context)
-        with self.context.timer.phase("traffic"):
-            changes = (with_surroundings(change, self.context.node) for change in plan.rules_changes())
-            self.compared = compared_rows(changes, plan.service_of, MOST_DESTINATIONS)
-            return describe_rows(*self.compared)
 
 
 def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions]) -> None:
@@ -110,7 +32,7 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
     def run() -> dict[str, Any]:
         params = unpacked(module.params, definition.options.argument_spec())
         params["remember"] = params["remember"] or _updates_stored(definition.name, params)
-        result = _run(definition, params, module.check_mode, warnings)
+        result = run_once(definition, params, module.check_mode, warnings)
         if definition.name not in PREFIXES or params["state"] not in ("present", "absent") or params["saves"]:
             return result
         result["changed"] = result["changed"] or stays_missing(params["state_dir"])
@@ -132,199 +54,3 @@ def _updates_stored(module: str, params: Mapping[str, Any]) -> bool:
         return True
     # To store this task would end the healing of the other family. See ``check_left_out_families``.
     return last_configuration(state_dir, module, params["guard"] is not None).families() <= set(params["families"])
-
-
-def module_result(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
-                  may_write: bool, open_results: dict[str, OpenResult] | None = None) -> dict[str, Any]:
-    """Return what ``run_module`` exits with. ``params``: the validated parameters. Raises ``WriteNeeded``.
-
-    With ``open_results``, a check that finds changes is added there, and compares no traffic.
-    """
-    warnings: list[str] = []
-    result, has_failed = outcome_of(partial(_run, definition, params, check_mode, warnings, may_write, open_results),
-                                    params)
-    if has_failed:
-        result["failed"] = True
-    return {**result, WARNINGS: warnings}
-
-
-def validated_run(module: str, options: Mapping[str, Any]) -> tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]:
-    """Return the definition of a module, and its parameters. The module has accepted these options before."""
-    definition = definition_of(module)
-    validator = ArgumentSpecValidator(definition.options.module_arguments()["argument_spec"])
-    # The module has passed these checks on the node's own rules.
-    unchecked = {name: value for name, value in options.items()
-                 if name not in ("review", "refuse", "expect_plan", "keep_reachable")}
-    return definition, validator.validate(unchecked).validated_parameters
-
-
-def _future_node(options: ModuleOptions) -> CheckModeState | None:
-    """Return the state for a run that shows new rules of this node without writing them; None for any other run."""
-    if options.check_mode and options.state == "present" and not options.saves:
-        return CheckModeState(options.lock_timeout, options.is_audit)
-    return None
-
-
-def _package_warnings(node: CheckModeState, result: RunResult) -> list[str]:
-    # The companion of a run is in nftables.
-    names = {result.plans[0].name, *(plan.name for plan in result.plans[1:] if plan)}
-    return [warning for name in sorted(names) for warning in node.package_warnings(name)]
-
-
-def _run(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any], check_mode: bool,
-         warnings: list[str], may_write: bool = True,
-         open_results: dict[str, OpenResult] | None = None) -> dict[str, Any]:
-    options = definition.options.from_params(with_one_file(params), check_mode)
-    check_input(options)
-    future_node = _future_node(options)
-    context = RunContext(options, definition.tables, future_node)
-    context.may_write, context.with_traffic = may_write, open_results is None
-    context.has_verdict = open_results is not None
-    context.check_harm = partial(_refuse_harm, definition.name, options, open_results is None)
-    offer_last_rules(definition, options, context.node, is_step=open_results is not None)
-    effects: dict[str, Any] = {}
-    try:
-        session = run_entry_session if "exclusive" in options.table() else run_session
-        result = session(definition, options, context)
-        if future_node and result.plans:
-            context.warnings += _package_warnings(future_node, result)
-        if result.summary and not options.saves:
-            context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
-        if open_results is None:
-            effects = _entry_effects(definition.name, result, context)
-        context.reviewed = _ingress_fields(definition.name, result, context)
-        if options.state == "absent" and params.get("services"):
-            from ..kube_proxy.unnamed_services import unnamed_removals
-
-            context.warnings += unnamed_removals(params["services"], result.plans)
-    except ObjectError as error:
-        raise _with_blanks(error, options) from None
-    finally:
-        warnings.extend(printable(text_of(warning)) for warning in context.warnings)
-    if open_results is not None:
-        result = _as_step(definition, options, result, context, open_results)
-        effects = {ORIGINS: result.origins} if definition.has_services else {}
-    return {**_as_json(definition.name, result, options), **effects, **_controller_fields(context)}
-
-
-def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions, result: RunResult,
-             context: RunContext, open_results: dict[str, OpenResult]) -> RunResult:
-    """Return the result with what only the verdict needs."""
-    result = _with_obstacle(_with_held_addresses(result, definition.name),
-                            definition.has_services and not options.saves)
-    is_edit = options.exclusive and (result.changed or result.remembered)
-    if definition.name in POD_MODULES and is_edit and isinstance(context.node, CheckModeState):
-        from .dropped_entries import dropped_entries
-
-        context.node.facts[DROPPED] = dropped_entries(definition.name, options, context.node)
-    if result.differences:
-        open_results[definition.name] = OpenResult(result, context)
-    return result
-
-
-def _refuse_harm(module: str, options: ModuleOptions, is_own_task: bool, plan: RunPlan, context: RunContext) -> None:
-    """Raise ``NetfilterError`` for what a user's task refuses. A role has the verdict for that."""
-    # After a flush, an edit can change only the stored list.
-    if module == INGRESS_MODULE and (plan or is_own_task):
-        from . import ingress_harms
-
-        ingress_harms.refuse_harm(plan, context, is_own_task)
-    if module == INGRESS_MODULE or not plan:
-        return
-    if options.default_refusal is not None:
-        # A run without changes loads no code that compares traffic.
-        from .default_refusal import refuse_harm
-
-        refuse_harm(plan, context)
-    own_plans = list(filter(is_in_own_table, [plan, *context.companion_plans]))
-    if is_own_task and any(own_plans) and (options.refuse is None or options.refuse):
-        from .answered_addresses import refuse_answered
-
-        refuse_answered(options, own_plans, context)
-
-
-def _ingress_fields(module: str, result: RunResult, context: RunContext) -> dict[str, Any]:
-    """After a flush, an edit can change only the stored list."""
-    is_edit = context.options.check_mode and result.plans and (result.changed or result.remembered)
-    if module != INGRESS_MODULE or not is_edit:
-        return {}
-    from .ingress_harms import reviewed_fields
-
-    with context.timer.phase("traffic"):
-        return reviewed_fields(result.plans[0], context)
-
-
-def _controller_fields(context: RunContext) -> dict[str, Any]:
-    fields = {OFFER: context.offer, **context.reviewed,
-              **{name: list(context.node.facts.get(name, ())) for name in (LEFT_OUT, DROPPED)}}
-    return {name: value for name, value in fields.items() if value}
-
-
-def _as_json(module: str, result: RunResult, options: ModuleOptions) -> dict[str, Any]:
-    return result.to_json(findings_of(module, result) if options.check_mode and result.summary else None)
-
-
-def _entry_effects(module: str, result: RunResult, context: RunContext) -> dict[str, Any]:
-    """Return the field ``entry_effects`` of a single task, and add its warnings. A role traces all modules at once."""
-    kind = _KINDS_OF_ENTRIES.get(module)
-    if not (kind and result.plans) or context.options.saves or context.options.state != "present":
-        return {}
-    from ..felix.effects.judge import effects_of_kind
-    from ..felix.effects.warnings import effect_warnings, effects_field
-    from ..reconcile.whole_run import JointChange
-    try:
-        # The policies of Felix take long to list, and the run has not needed them.
-        if not result.changed and in_nftables(context.node).of_felix:
-            return {}
-        joint = JointChange(context.node, (CALICO_TABLE,))
-        for plan in result.plans:
-            joint.follow(plan)
-    except NetfilterError as error:
-        context.warnings.append(f"the effects of the entries are unknown: {error}")
-        return {}
-    effects = effects_of_kind(context.node, (change.after for change in joint.changes), kind)
-    context.warnings += effect_warnings(effects)
-    return {"entry_effects": effects_field(effects)}
-
-
-def _warnings_about_node(module: str, options: ModuleOptions, is_step: bool) -> list[str]:
-    """Return what can undo the rules of a module. The command ``steps`` reports a guard once for all modules."""
-    warnings = list(saved_rule_warnings(module))
-    if not is_step and (other := guard_of_other_run(options.state_dir, options.guard)):
-        warnings.append(other["problem"])
-    return warnings
-
-
-def _with_obstacle(result: RunResult, asks_proxy: bool) -> RunResult:
-    """kube-proxy can run in another mode. What else cannot be compared may only need a package, or more files."""
-    return result._replace(obstacle=text_of(result.not_compared)) if asks_proxy and result.not_compared else result
-
-
-def _with_held_addresses(result: RunResult, module: str) -> RunResult:
-    if module != "floating_ip":
-        return result
-    from ..felix import names
-    from ..felix.floating_ips.chains import mappings_in
-
-    chains = {"iptables": [names.FIP_DNAT],
-              "nftables": [names.nft_chain("nat", names.FIP_DNAT), names.IN_OWN_TABLE[names.FIP_DNAT]]}
-    sides = zip(*(rules for plan in result.plans for chain in chains[plan.name] for rules in plan.rules_in(chain)))
-    held = [[address for rules in side for address in mappings_in(rules)] for side in sides]
-    return result._replace(held_addresses=held) if any(held) else result
-
-
-def check_input(options: ModuleOptions) -> None:
-    """Raise ``ValueError`` if a run that computes rules has none of its inputs."""
-    inputs = options.INPUTS
-    if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
-        # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
-        raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
-
-
-def _with_blanks(error: ObjectError, options: ModuleOptions) -> ValueError:
-    """Return an error about a field that also names the variable, if a blank is its cause."""
-    names = [blank.name for blank in read_blanks(options.blanks) if blank.is_nested
-             and next(key for key in reversed(blank.path) if isinstance(key, str)) in error.field]
-    if not names or not is_blank(error.value):
-        return error
-    return ValueError(f"{error}. Give {first_names(names)} a value")

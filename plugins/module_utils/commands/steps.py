@@ -23,8 +23,10 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER, has_configuration
+from ..agent.pod_service import follow_pods_if_needed
 from ..code_archive import MAY_STAY
 from ..finding import text_of
+from ..harms.used_names import read_used_names, store_used_names
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
@@ -34,22 +36,20 @@ from ..reconcile.node_harm import HARMS
 from ..reconcile.owner import SERVICE_MODULE, is_followed_node
 from ..reconcile.result import STORED_PARTS, edits_in, traffic_of_module
 from ..reconcile.writer_change import KEPT_BY_PROXY
+from ..review.judged_plans import differing_steps
+from ..review.service_writer import is_kept_by_proxy, note_writer_change
+from ..runs.missing_input import check_unmanaged, has_no_input, result_without_input
+from ..runs.module_exit import WARNINGS, exit_with, outcome_of
+from ..runs.module_run import ORIGINS, OpenResult, module_result, validated_run
+from ..runs.noted_runs import note_run, read_noted_runs
+from ..runs.rule_modules import definition_of, mode_after
+from ..runs.stored_parts import stored_parts
 from ..runtime_files import machine_identity
 from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
 from ..system.localnet import PlannedRun, planned_rules
 from ..system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
-from .judged_plans import differing_steps
-from .missing_input import check_unmanaged, has_no_input, result_without_input
-from .module_exit import WARNINGS, exit_with, outcome_of
-from .noted_runs import note_run, read_noted_runs
-from .pod_service import follow_pods_if_needed
 from .pod_service_step import POD_SERVICE, pod_service_result
-from .rule_modules import definition_of, mode_after
-from .run_module import ORIGINS, OpenResult, module_result, validated_run
-from .service_writer import is_kept_by_proxy, note_writer_change
-from .stored_parts import stored_parts
-from .used_names import read_used_names, store_used_names
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]
@@ -256,7 +256,7 @@ class _StepsRun:
         if self.checked or any(self.results.get(name, _FAILED).get("failed") for name in modules):
             return []
         from ..felix.effects.warnings import effect_warnings
-        from .outlook import present_effects
+        from ..review.outlook import present_effects
 
         try:
             return [printable(text_of(warning)) for warning in effect_warnings(present_effects(sysctls).entries)]
@@ -299,8 +299,8 @@ class _StepsRun:
             from .prepare_node import switched_bridge_values
             if values := switched_bridge_values(step["options"]["br_netfilter"], step["options"]["bridge_nf_call"]):
                 # On most nodes, the sysctls are on.
+                from ..harms.cut_bridges import cut_bridges
                 from ..node_state.from_kernel import KernelState
-                from .cut_bridges import cut_bridges
                 self.results[step["name"]].setdefault(HARMS, []).extend(
                     map(list, cut_bridges(KernelState(read_only=True), values)))
 
@@ -321,7 +321,7 @@ class _StepsRun:
         return self._outlook(modules, {**request, "compares_all": compares_all})
 
     def _outlook(self, modules: Sequence[_Step], request: Mapping[str, Any]) -> _Result | None:
-        from .outlook import outlook
+        from ..review.outlook import outlook
 
         edits = edits_in(self.results)
         runs = [validated_run(step["module"], self._options(step)) for step in modules if edits]
@@ -397,7 +397,7 @@ class _StepsRun:
     def _prepare(self, run: Callable[..., _Result], options: Any, *arguments: Any) -> _Result:
         """Run ``prepare_node``. Under a guard, it saves each old value first."""
         from ..agent.commit_confirm import old_settings
-        from .prepare_options import MISSING
+        from ..system.prepare_options import MISSING
         if self._guard and not options.check_mode:
             with old_settings.saving(*self._guard) as save:
                 return run(options, *arguments, save)
@@ -416,10 +416,12 @@ class _StepsRun:
 def _command(module: str, with_diff: bool) -> tuple[Any, Any, tuple[bool, ...]]:
     """Return the options of a module, its function, and the arguments between options and ``warn``."""
     if module == "prepare_node":
-        from . import prepare_node, prepare_options
+        from ..system import prepare_options
+        from . import prepare_node
         return prepare_options.PrepareOptions, prepare_node.run, (with_diff,)
     if module == "persist_rules":
-        from . import agent_options, persist_rules
+        from ..agent import agent_options
+        from . import persist_rules
         return agent_options.PersistOptions, persist_rules.run, (with_diff,)
     if module == "node_agent":
         from . import node_agent

@@ -20,8 +20,8 @@ from ..expectations.trials.records import TrialPhase, TrialSet
 from ..expectations.trials.sending import first_trials
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel import shared_reads
+from ..runs.module_exit import exit_with
 from ..state_dir import StateDir
-from .module_exit import exit_with
 from .resident import stay
 
 if TYPE_CHECKING:
@@ -93,8 +93,8 @@ def _before_write(order: TrialSet, phase: str | None, expectations: Mapping[str,
 
 def _changed_pods(node: NodeState, write: Mapping[str, Any]) -> ChangedPods:
     from ..expectations.trials.changed_pods import ChangedPods
-    from .joint_plans import begin_whole_run, plan_in_order
-    from .run_module import validated_run
+    from ..review.joint_plans import begin_whole_run, plan_in_order
+    from ..runs.module_run import validated_run
     try:
         runs = [validated_run(module, options) for module, options in write["runs"]]
         whole = begin_whole_run(runs)
@@ -123,6 +123,6 @@ def find_built_in(runs: Mapping[str, Mapping[str, Any]], request: Mapping[str, A
 
 
 def _objects(node: NodeState, expectations: Mapping[str, Any]) -> RunObjects:
-    from .run_module import validated_run
-    from .run_objects import objects_of_run
+    from ..review.run_objects import objects_of_run
+    from ..runs.module_run import validated_run
     return objects_of_run(node, *validated_run(expectations["module"], expectations["options"]))

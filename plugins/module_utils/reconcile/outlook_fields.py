@@ -24,7 +24,7 @@ MAPPING_KEYS, EGRESS_ENTRIES = "mapping_keys", "egress_entries"
 class PatchCause(NamedTuple):
     """An edit that changes connections. It reaches the controller as a list."""
 
-    #: The kind of its patch, see ``commands/patches.py``.
+    #: The kind of its patch, see ``review/patches.py``.
     kind: str
     module: str
     #: The option, Service or entry; empty if there is none.
@@ -85,7 +85,7 @@ class MissingService(TypedDict):
 
 
 class ServiceLosses(TypedDict):
-    """The result of ``commands/service_losses.py``."""
+    """The result of ``review/service_losses.py``."""
 
     missing: dict[str, MissingService]
     #: The ``row_key`` of the losses for which the input has no reason.

@@ -15,9 +15,9 @@ from collections.abc import Mapping, Sequence
 from itertools import product
 from typing import Any, NamedTuple
 
-from ...module_utils.commands.arguments import ARGUMENTS
-from ...module_utils.commands.run_module import validated_run
 from ...module_utils.kube_proxy.detect.cluster import configured_mode
+from ...module_utils.runs.arguments import ARGUMENTS
+from ...module_utils.runs.module_run import validated_run
 from ..common.arguments import given_options
 from ..common.cluster.reduce import reduce_objects
 from ..common.variables.settings import KUBE_PROXY

@@ -9,7 +9,6 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import WATCH, LogEntry, key_of
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import Unmatched
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     AuditRequest,
     audit_node,
@@ -17,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     pack,
     unpack,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 
 

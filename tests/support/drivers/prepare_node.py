@@ -4,9 +4,9 @@
 """Runs the work of the role prerequisites alone, as a module."""
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS, exit_with
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import run
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_options import PrepareOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.module_exit import WARNINGS, exit_with
+from ansible_collections.metal.nodenet.plugins.module_utils.system.prepare_options import PrepareOptions
 
 
 def main() -> None:

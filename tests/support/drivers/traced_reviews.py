@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import outlook, steps
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.review import outlook
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 
 from support.drivers.audits import audit_request

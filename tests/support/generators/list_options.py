@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import role_variables
 
 VALUES = {"null": None, "text": "", "undefined": "{{ mistyped }}", "empty": []}

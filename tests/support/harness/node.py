@@ -32,10 +32,10 @@ from typing import Any, BinaryIO, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import packed
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import set_forms
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.internal_options import packed
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 from support.harness.ansible_versions import patch_module_args

@@ -15,8 +15,8 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.internal_options import public_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.internal_options import public_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import (
     ROUTING_RESOURCES,
     WORKLOAD_RESOURCES,

@@ -62,7 +62,7 @@ def test_a_look_loads_no_client_of_the_api_and_no_traces_of_expectations():
               "from ansible_collections.metal.nodenet.plugins.module_utils.commands import outlook, steps\n"
               "print(*(name.rpartition('.module_utils.')[2] for name in sys.modules))")
     loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
-    assert "commands.outlook" in loaded
+    assert "review.outlook" in loaded
     assert not {"cluster.api_client", "http.client", "expectations.node_check"}.intersection(loaded)
 
 
@@ -71,6 +71,6 @@ def test_the_role_loads_no_planner_no_tracer_and_no_reader_of_rules_on_the_contr
         "action/_change_step.py", "filter/*.py", "lookup/*.py") for path in _PLUGINS.glob(pattern)]
     script = f"import sys, {', '.join(plugins)}\nprint(*(name.rpartition('.module_utils.')[2] for name in sys.modules))"
     loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
-    assert "commands.arguments" in loaded
+    assert "runs.arguments" in loaded
     assert not {"reconcile.context", "node_state.state", "trace.evaluate.rule_set", "netfilter.kernel.iptables",
                 "netfilter.kernel.nft", "cluster.api_client"}.intersection(loaded)

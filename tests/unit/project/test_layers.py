@@ -22,6 +22,9 @@ _INSIDE = _PACKAGE + "module_utils."
 #: The topmost layer is first. Files and folders of one line do not import each other.
 _LAYERS = (
     ("commands",),
+    ("review",),
+    ("runs",),
+    ("harms",),
     ("agent", "system"),
     ("audit", "probes"),
     ("diagnosis", "expectations"),
@@ -147,7 +150,7 @@ def test_nodes_import_nothing_from_the_controller() -> None:
 def test_few_files_need_ansible() -> None:
     found = {path.name for path in _UTILS.rglob("*.py") for name in _imports(path) if name.startswith("ansible.")}
     assert found == {"run_module.py", "internal_options.py", "module_exit.py", "steps.py", "plan_commands.py",
-                     "trials.py", "identity.py", "resident.py"}
+                     "module_run.py", "trials.py", "identity.py", "resident.py"}
 
 
 def test_one_file_starts_processes() -> None:

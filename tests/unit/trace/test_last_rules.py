@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import last_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.module import FLOATING_IP
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import ARGUMENTS

@@ -4,7 +4,7 @@
 """Gives the losses of one host their causes.
 
 The node's search finds the step in which a connection is lost: drift, the cluster or the edit; see
-``commands/patches.py``. A loss belongs to the edit unless something shows another cause, so less evidence never lets
+``review/patches.py``. A loss belongs to the edit unless something shows another cause, so less evidence never lets
 more through. A run without edits needs no search.
 
 An export can be partial. So a Service that it lacks is the cluster's change only if ``missing_services.py`` shows that

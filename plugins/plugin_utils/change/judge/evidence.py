@@ -39,7 +39,7 @@ class HostMappings(NamedTuple):
 
 
 class Outlook(NamedTuple):
-    """What ``commands/outlook.py`` returns about one host, besides the effects on traffic."""
+    """What ``review/outlook.py`` returns about one host, besides the effects on traffic."""
 
     #: The value of each entry, by kind.
     before: Mapping[str, Mapping[str, str]]
@@ -67,7 +67,7 @@ class Outlook(NamedTuple):
 
 
 class JointResult(NamedTuple):
-    """The result of ``commands/outlook.py``: what concerns all modules of a node. None stands for not read."""
+    """The result of ``review/outlook.py``: what concerns all modules of a node. None stands for not read."""
 
     traffic: TrafficEffects | None = None
     outlook: Outlook | None = None

@@ -12,13 +12,13 @@ from typing import Any
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
-from ....module_utils.commands.prepare_options import PrepareOptions
 from ....module_utils.expectations.results import ExpectationRequest, module_with_objects
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
 from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.reconcile.outlook_fields import FoundUse
 from ....module_utils.system.localnet_options import BEFORE_RULES
+from ....module_utils.system.prepare_options import PrepareOptions
 from ...common.cluster.saved_pods import noted_cluster_pods
 from ...common.node.exported_pods import ExportedPods, named_clients, pool_networks_in
 from ...common.node.mapped_pods import MappedPods

@@ -11,7 +11,6 @@ from functools import cached_property
 from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.commands.module_exit import WRONG_CLUSTER
 from ....module_utils.expectations.results import (
     EXPECTED,
     EntryPaths,
@@ -25,6 +24,7 @@ from ....module_utils.own_table.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses
 from ....module_utils.reconcile.result import CAUSES, OFFER, edits_in
+from ....module_utils.runs.module_exit import WRONG_CLUSTER
 from ...common.command_state import STATE
 from ...common.node.exported_pods import pool_networks_in
 from ...common.report.results import OUTLOOK, error_of
@@ -210,7 +210,7 @@ class NodeModules:
                        {"state_dir": "node_state_dir", "timeout": "nodenet_commit_confirm_timeout"})
 
     def outlook(self, results: _Results, is_gate: bool = False) -> dict[str, Any] | None:
-        """Return the result of ``commands/outlook.py`` after a look; None if it would add nothing.
+        """Return the result of ``review/outlook.py`` after a look; None if it would add nothing.
 
         ``is_gate``: losses are refused, so all destinations must be compared.
         """
@@ -256,7 +256,7 @@ class NodeModules:
 
     def with_causes(self, results: Mapping[str, dict[str, Any]],
                     outlook: Mapping[str, Any] | None) -> dict[str, dict[str, Any]]:
-        """Return the results of the modules with that of ``commands/causes.py``, for verdict and summary."""
+        """Return the results of the modules with that of ``review/causes.py``, for verdict and summary."""
         first = next(iter(edits_in(results)), None)
         if not first or any(sent.get("saves") for sent in self.sent.values()):
             return dict(results)

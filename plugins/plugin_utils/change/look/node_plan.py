@@ -34,7 +34,7 @@ class NodePlan(NamedTuple):
     """The results of a node's modules in a look."""
 
     results: dict[str, dict[str, Any]]
-    #: The result of ``commands/outlook.py``, if it is needed.
+    #: The result of ``review/outlook.py``, if it is needed.
     outlook: dict[str, Any] | None = None
 
     @property

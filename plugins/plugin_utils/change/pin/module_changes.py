@@ -13,8 +13,8 @@ from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.kube_proxy.review.outline import Change
+from ....module_utils.runs.arguments import ARGUMENTS
 from ...common.report.values import changed_fields, first_of
 
 #: Options that do not describe the desired state, and the input, which is compared by its effect on rules.

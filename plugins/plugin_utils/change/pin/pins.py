@@ -11,9 +11,9 @@ import os
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.reconcile.outlook_fields import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256, SHA256_BESIDE_PODS
+from ....module_utils.runs.arguments import ARGUMENTS
 from ...common.variables.protections import protects_less
 from ...common.variables.settings import KUBE_PROXY, Options, role_variables
 from ...common.variables.variable_table import VARIABLES, Pin

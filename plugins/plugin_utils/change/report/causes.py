@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Puts each changed connection of a host under the edits that cause it.
 
-``module_utils/commands/causes.py`` finds the causes on the node. If the search is ``unfinished``, no effect stands
+``module_utils/review/causes.py`` finds the causes on the node. If the search is ``unfinished``, no effect stands
 below an edit.
 
 Previews and ``plan_report`` have no search. There, a connection stands under the Service or the entry that it is about.

@@ -14,7 +14,7 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
-from ....module_utils.commands.arguments import ARGUMENTS
+from ....module_utils.runs.arguments import ARGUMENTS
 from ...common.runtime.private_names import parents_of
 from ...common.variables.references import References
 

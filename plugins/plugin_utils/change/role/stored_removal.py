@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Extends a removal from what the variables name to what the node has stored; see ``commands/stored_parts.py``."""
+"""Extends a removal from what the variables name to what the node has stored; see ``runs/stored_parts.py``."""
 
 from __future__ import annotations
 

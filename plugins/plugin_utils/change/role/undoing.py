@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.runs.module_exit import WARNINGS
 from ....module_utils.state_dir import DEFAULT_PATH
 from ...common.command_state import STATE
 from ...common.report.host_ranges import compact_hosts

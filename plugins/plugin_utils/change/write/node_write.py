@@ -17,7 +17,7 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 
 from ....module_utils.agent.installed_agent import AGENT_OUTDATED
 from ....module_utils.agent.last_applied import MODULE_ORDER
-from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.runs.module_exit import WARNINGS
 from ...common.node.agent import agent_arguments
 from ...common.report.results import error_of
 from ...common.terminal import show_warning

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.runs.module_exit import WARNINGS
 from ...common.command_state import STATE
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of

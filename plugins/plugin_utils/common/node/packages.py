@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ....module_utils.commands.prepare_options import BR_NETFILTER, XT_COMMENT
+from ....module_utils.system.prepare_options import BR_NETFILTER, XT_COMMENT
 
 _COMMON = {"iptables-save": "iptables", "ipset": "ipset", "nft": "nftables", "modprobe": "kmod", "sysctl": "procps"}
 _RED_HAT = {**_COMMON, "iptables-save": "iptables-nft", "sysctl": "procps-ng"}

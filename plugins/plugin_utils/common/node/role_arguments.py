@@ -12,11 +12,11 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
+from ....module_utils.agent.agent_options import PersistOptions
 from ....module_utils.agent.own_entries import has_own_entries
-from ....module_utils.commands.agent_options import PersistOptions
-from ....module_utils.commands.prepare_options import PrepareOptions
 from ....module_utils.netfilter.nftables.own_table import OWN_LISTS
 from ....module_utils.system.localnet_options import names_loopback
+from ....module_utils.system.prepare_options import PrepareOptions
 from ..variables.entry_lists import parts_of
 from ..variables.settings import Variables, calico_modules, unstored_modules
 from .agent import agent_arguments

@@ -11,8 +11,8 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
+from ....module_utils.runs.module_exit import WARNINGS
 from ..arguments import given_options
 from ..command_state import STATE
 from ..report.host_ranges import compact_hosts

@@ -94,7 +94,7 @@ class ModuleResult:
     #: How a Service or a floating IP would lock Ansible out, by subject.
     lockouts: Mapping[str, str] = field(default_factory=dict)
     harms: Sequence[NodeHarm] = ()
-    #: The result of ``commands/causes.py`` for the whole host. Only one of its modules has it.
+    #: The result of ``review/causes.py`` for the whole host. Only one of its modules has it.
     causes: Mapping[str, Any] = field(default_factory=dict)
     #: The Nodes that only the last run had, each with whether it is this host.
     left_nodes: Mapping[str, bool] = field(default_factory=dict)

@@ -14,7 +14,6 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 
-from ....module_utils.commands.module_exit import WRONG_CLUSTER
 from ....module_utils.finding import ERROR, NOTE, Code
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX
 from ....module_utils.reconcile.node_harm import HARMS
@@ -38,6 +37,7 @@ from ....module_utils.reconcile.result import (
     SUMMARY,
 )
 from ....module_utils.reconcile.writer_change import WRITER_CHANGE
+from ....module_utils.runs.module_exit import WRONG_CLUSTER
 from ..files import write_private
 from ..run_store import run_folder
 

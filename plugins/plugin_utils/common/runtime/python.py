@@ -10,7 +10,7 @@ from typing import Any
 
 from ansible.errors import AnsibleError
 
-from ....module_utils.commands.module_exit import WARNINGS
+from ....module_utils.runs.module_exit import WARNINGS
 from ..command_state import STATE
 from .code import OUR_MODULES, run_from_archive
 from .interpreters import NEEDED, Interpreters, read_interpreters, search_command

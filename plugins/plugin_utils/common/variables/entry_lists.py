@@ -14,8 +14,8 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.cluster.conversions import as_flag
-from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.messages import short_repr
+from ....module_utils.runs.arguments import ARGUMENTS
 
 SEPARATOR = "__"
 #: The variables of modules that take a suffix, with their module and option.

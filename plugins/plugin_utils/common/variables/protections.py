@@ -12,7 +12,7 @@ from typing import Any
 from ansible.module_utils.parsing.convert_bool import BOOLEANS_FALSE
 from ansible.utils.helpers import pct_to_int
 
-from ....module_utils.commands.arguments import ARGUMENTS
+from ....module_utils.runs.arguments import ARGUMENTS
 from .entry_lists import ENTRY_LISTS, SEPARATOR
 from .variable_table import VARIABLES, Pin
 

@@ -21,13 +21,13 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, is_blank
 from ....module_utils.cluster.lenient import list_or_empty, mappings_among, value_at
-from ....module_utils.commands.arguments import ARGUMENTS
-from ....module_utils.commands.internal_options import INTERNAL_OPTIONS
 from ....module_utils.felix.ip_pools import read_pools
 from ....module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ....module_utils.messages import short_repr
 from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE, INGRESS_MODULE, OWN_LISTS
 from ....module_utils.option_table import is_set
+from ....module_utils.runs.arguments import ARGUMENTS
+from ....module_utils.runs.internal_options import INTERNAL_OPTIONS
 from ....module_utils.state_dir import DEFAULT_PATH
 from ..arguments import given_arguments, given_options
 from ..runtime.private_names import task_of, templar_of

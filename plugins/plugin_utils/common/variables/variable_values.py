@@ -14,9 +14,9 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ....module_utils.commands.arguments import ARGUMENTS
 from ....module_utils.messages import first_names
 from ....module_utils.option_table import is_set
+from ....module_utils.runs.arguments import ARGUMENTS
 from ..arguments import given_arguments
 from ..terminal import show_warning
 from .blank_variables import is_role_default

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import runs
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.noted_runs import note_run, read_noted_runs
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.noted_runs import note_run, read_noted_runs
 
 
 def noted(agent, reports=False):

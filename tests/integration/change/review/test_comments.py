@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     chain_titles,
     port_hash,
@@ -17,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.foreign_rules import takes_packets
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.module_exit import exit_with
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.module_changes import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, format_table

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import ansible.constants as C
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes
+from ansible_collections.metal.nodenet.plugins.module_utils.review import causes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.cause import Cause
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses

@@ -11,13 +11,13 @@ from datetime import UTC, datetime
 
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     AuditRequest,
     audit_node,
     pack,
     unpack,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, node_audit, service_loop_block
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import read_audit
 from support.drivers.network_audits import audit_states, captured, states_of

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, node_audit, service_loop_block
 from support.networks.wired_node import run_ip
 

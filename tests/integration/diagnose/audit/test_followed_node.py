@@ -10,7 +10,7 @@ import signal
 import threading
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import follower_health
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow import health as follower_health
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     decompress,
     pack,

@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_audit as command
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, node_audit
 from support.drivers.audits import alarms
 from support.networks.tried_site import routed_pod

@@ -13,7 +13,6 @@ import time
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     AuditRequest,
     decompress,
@@ -22,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import diagnosis
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, node_audit
 from support.drivers.audits import audit_saved, changes_between, with_changes
 from support.fakes.programs import kube_proxy, process

@@ -16,7 +16,6 @@ import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Compared, Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosed import diagnose_node
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import diagnosis
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks import delivery
@@ -25,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module im
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from support.drivers.audits import alarms, audit_live, audit_saved
 from support.drivers.controller import Controller
 from support.drivers.explain import codes_of, explain

@@ -13,12 +13,13 @@ from collections import Counter
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, read_input
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import causes, steps
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import shared_reads
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import find_tools
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import LOCAL_PODS, read_pods
+from ansible_collections.metal.nodenet.plugins.module_utils.review import causes
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from support.harness.fleet import cluster
 from support.harness.node import node

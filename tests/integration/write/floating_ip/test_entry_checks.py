@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.blank_variables import blanks_in
 

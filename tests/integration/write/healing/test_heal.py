@@ -252,7 +252,8 @@ def test_the_agent_does_not_import_ansible(tmp_path: Path) -> None:
         parts = [name[:-3].replace("/", ".") for name in archive.namelist()
                  if name.endswith(".py") and not name.endswith("__.py")]
     # The archive also has the modules and their entry points, which only Ansible runs.
-    parts = [part for part in parts if ".modules." not in part and (".commands." not in part or part.endswith(".cli"))]
+    parts = [part for part in parts
+             if {"modules", "commands", "review", "runs"}.isdisjoint(part.split(".")[1:3]) or part.endswith(".cli")]
     assert len(parts) > 50
     code = f"import sys; sys.path.insert(0, {str(tmp_path / 'agent.pyz')!r}); import importlib\n" + "".join(
         f"importlib.import_module({part!r})\n" for part in parts)

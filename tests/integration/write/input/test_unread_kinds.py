@@ -9,8 +9,8 @@ import json
 
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
     floating_ip,

@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack, unpack
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import namespaces, nft, set_forms
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import private_copy
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_host_ips,
     calico_masq,

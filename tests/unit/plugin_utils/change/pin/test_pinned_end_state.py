@@ -12,15 +12,15 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_options import (
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state import ABSENT, HostItem, ItemKind
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import BEFORE_RULES
+from ansible_collections.metal.nodenet.plugins.module_utils.system.prepare_options import (
     BR_NETFILTER,
     MISSING,
     PrepareOptions,
     state_after_packages,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.system.end_state import ABSENT, HostItem, ItemKind
-from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import BEFORE_RULES
 from ansible_collections.metal.nodenet.plugins.module_utils.system.system_change import PACKAGE, SystemChange
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look import system_changes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord, StepResult

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_options import XT_COMMENT, PrepareOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.system.prepare_options import XT_COMMENT, PrepareOptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.packages import PACKAGES, package_names
 
 

@@ -6,10 +6,10 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import about_others
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RUNNING_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.runs.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.rule_request import RuleRequests
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.repeats import (
     alike_on_all_nodes,

@@ -12,8 +12,8 @@ from typing import NamedTuple
 from ..option_table import OptionTable, option
 from ..state_dir import DEFAULT_PATH
 from ..sysctl_files import DEFAULT_FILE
-from ..system.end_state import ABSENT, HostItem, ItemKind
-from ..system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
+from .end_state import ABSENT, HostItem, ItemKind
+from .localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
 
 #: The key of a result that asks the action plugin for packages. The module has then changed nothing.
 MISSING = "missing"

@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from ..agent.last_applied import MODULE_ORDER
 from ..option_table import OptionTable, option
 from ..state_dir import DEFAULT_PATH, StateDir
+from .last_applied import MODULE_ORDER
 
 
 @dataclass(frozen=True)

@@ -19,9 +19,9 @@ from ..node_state.from_kernel import KernelState
 from ..reconcile.owner import SERVICE_MODULE, is_followed_node, running_owners
 from ..reconcile.run import run_plan
 from ..reconcile.writer_change import WRITER_CHANGE, WriterChange
+from ..runs.module_exit import outcome_of
+from ..runs.module_run import OpenResult, validated_run
 from ..state_dir import StateDir
-from .module_exit import outcome_of
-from .run_module import OpenResult, validated_run
 
 
 def is_kept_by_proxy(steps: Sequence[Mapping[str, Any]], state_dir: StateDir) -> bool:

@@ -31,8 +31,8 @@ from ..reconcile.result import RunResult
 from ..reconcile.states import ModuleOptions
 from ..state_dir import StateDir
 from .module_exit import outcome_of
+from .module_run import check_input
 from .rule_modules import definition_of
-from .run_module import check_input
 
 #: The chain of each module that is empty unless the node has entries.
 _ENTRY_CHAINS = {"calico_masq": names.NAT_OUTGOING, "floating_ip": names.FIP_DNAT,

@@ -12,21 +12,16 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from ..agent.commit_confirm.guard import configurations_in_force
-from ..agent.follow.options import read_options
-from ..agent.follow.resources import KINDS, follows_cluster
-from ..agent.follow.sharing import FollowerAnswer, FollowerState, ask_follower
-from ..agent.pod_entries import has_pod_follower, kept_configuration, needs_follower, read_rules_with_pods
-from ..kube_proxy.module import KUBE_NAT_CHAINS
-from ..netfilter.errors import NetfilterError
-from ..netfilter.kernel.programs import PROXY_PROGRAMS, node_path
-from ..netfilter.nftables.own_table import INGRESS_MODULE
-from ..node_state.parts.follower import POD_FOLLOWER, FollowerFault, FollowerHealth
-from ..node_state.state import NodeState
-from ..pods.local import SHOWS_NAMES
-from ..pods.lookup import BINDINGS
-from ..reconcile.owner import is_followed_node
-from ..runtime_files import (
+from ...kube_proxy.module import KUBE_NAT_CHAINS
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.programs import PROXY_PROGRAMS, node_path
+from ...netfilter.nftables.own_table import INGRESS_MODULE
+from ...node_state.parts.follower import POD_FOLLOWER, FollowerFault, FollowerHealth
+from ...node_state.state import NodeState
+from ...pods.local import SHOWS_NAMES
+from ...pods.lookup import BINDINGS
+from ...reconcile.owner import is_followed_node
+from ...runtime_files import (
     FOLLOW_STARTS,
     FOLLOW_STATUS,
     FOLLOW_STOPPED,
@@ -35,7 +30,12 @@ from ..runtime_files import (
     path_to_read,
     read_runtime_file,
 )
-from ..state_dir import FOLLOW, StateDir
+from ...state_dir import FOLLOW, StateDir
+from ..commit_confirm.guard import configurations_in_force
+from ..pod_entries import has_pod_follower, kept_configuration, needs_follower, read_rules_with_pods
+from .options import read_options
+from .resources import KINDS, follows_cluster
+from .sharing import FollowerAnswer, FollowerState, ask_follower
 
 #: Seconds for which a fault must last. systemd restarts the follower after 2, and a watch after a failure takes 2.
 _GRACE_TIME = 5.0

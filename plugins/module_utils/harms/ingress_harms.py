@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, cast
 
+from ..agent.last_rules import last_params
 from ..ingress.edits import IngressEdit
 from ..ingress.entries import read_entries, rules_in_family
 from ..netfilter.errors import NetfilterError
@@ -27,7 +28,6 @@ from ..trace.compare.admission import port_key
 from ..trace.compare.effects import LOSSES, Effect
 from ..trace.model.ranges import contains
 from ..trace.model.values import address_number, protocol_number
-from .last_rules import last_params
 
 
 def refuse_harm(plan: RunPlan, context: RunContext, is_own_task: bool) -> None:

@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import Any
 
 from ..agent.entry_session import run_entry_session
+from ..agent.last_rules import offer_last_rules
 from ..agent.pod_entries import POD_MODULES, read_rules_with_pods
 from ..agent.session import run_session
 from ..cluster.input import with_one_file
@@ -21,10 +22,9 @@ from ..node_state.check_mode import CheckModeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.states import ModuleOptions
+from ..runs.missing_input import has_no_input
+from ..runs.module_run import check_input, validated_run
 from ..state_dir import StateDir
-from .last_rules import offer_last_rules
-from .missing_input import has_no_input
-from .run_module import check_input, validated_run
 
 #: The write has the message of each.
 _ERRORS = (NetfilterError, ValueError, PermissionError)

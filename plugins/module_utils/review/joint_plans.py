@@ -11,6 +11,7 @@ from typing import Any
 
 from ..agent.entry_session import run_entry_session
 from ..agent.followed_input import input_for_check, may_be_followed
+from ..agent.last_rules import offer_last_rules
 from ..agent.pod_entries import POD_MODULES, read_rules_with_pods
 from ..agent.session import run_session
 from ..cluster.input import with_one_file
@@ -25,11 +26,10 @@ from ..reconcile.outlook_fields import MAPPING_KEYS
 from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..reconcile.whole_run import WholeRun
+from ..runs.missing_input import has_no_input
 from ..state_dir import StateDir
 from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
-from .last_rules import offer_last_rules
-from .missing_input import has_no_input
 
 #: A module with its validated parameters.
 ModuleRun = tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]

@@ -13,13 +13,13 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
-from ..agent import pod_unit
-from ..agent.commit_confirm.guard import is_unfinished
-from ..agent.lock import locked
-from ..agent.pod_entries import has_pod_follower, needs_follower
 from ..netfilter.errors import NetfilterError
 from ..runtime_files import FOLLOW_PODS, POD_UNIT, PODS_STATUS, has_run, is_running, read_runtime_file
 from ..state_dir import FOLLOW, LOG, StateDir
+from . import pod_unit
+from .commit_confirm.guard import is_unfinished
+from .lock import locked
+from .pod_entries import has_pod_follower, needs_follower
 
 #: Seconds to wait for the first update of the service, for its end, and for its return after a signal or an upgrade.
 _START_TIME, _END_TIME, _RESTART_TIME = 30.0, 3.0, 3.0
@@ -83,7 +83,7 @@ def _is_missing(state_dir: StateDir) -> bool:
 
 def _install_own_code(state_dir: StateDir) -> None:
     """A service with other code could bring back other rules. One that runs restarts itself."""
-    from .node_agent import install, is_installed
+    from .installation import install, is_installed
 
     # Code that does not run from its archive has no agent to install.
     sha256 = getattr(__spec__.loader, "sha256", "")

@@ -11,9 +11,6 @@ from dataclasses import replace
 from functools import lru_cache, partial
 from typing import Any
 
-from ..agent.earlier_runs import last_configuration, read_earlier_runs
-from ..agent.last_applied import Configuration
-from ..agent.last_input import other_readable_params, recorded_params
 from ..cluster.lenient import mappings_among
 from ..cluster.node_addresses import added_addresses
 from ..netfilter.errors import NetfilterError
@@ -31,6 +28,9 @@ from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import ADDED_ADDRESSES, LAST_EGRESS, LAST_RULES
 from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
+from .earlier_runs import last_configuration, read_earlier_runs
+from .last_applied import Configuration
+from .last_input import other_readable_params, recorded_params
 
 #: Only these modules translate or reject what goes to the node's own addresses.
 _TAKING_PORTS = ("kube_nat_chains", "floating_ip")

@@ -14,6 +14,7 @@ from ..cluster.lenient import value_at
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
 from ..felix.options import FloatingIPOptions
+from ..harms.answered_addresses import answers_for_verdict
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
@@ -29,6 +30,7 @@ from ..reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, POOLS, Outl
 from ..reconcile.result import ModuleEdits, may_need_use
 from ..reconcile.traffic import ALL_DESTINATIONS, LAST_EGRESS, LISTED_EGRESS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
+from ..runs.module_run import validated_run
 from ..trace.compare.chosen_sources import SourceChoices
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange, TrafficEffects
@@ -36,9 +38,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
-from .answered_addresses import answers_for_verdict
 from .joint_plans import ModuleRun, begin_whole_run, entries_in, plan_in_order
-from .run_module import validated_run
 
 if TYPE_CHECKING:
     from ..trace.compare.rows import ComparedRows
