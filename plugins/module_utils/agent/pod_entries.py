@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING
 
+from ..announcements.noted_addresses import ANNOUNCED, note_addresses, noted_addresses
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, INGRESS_MODULE, PREFIXES, TABLE
 from ..pods.records import read_pod_record, write_bindings, write_pod_record
-from ..reconcile.announced_addresses import ANNOUNCED, note_addresses, noted_addresses
 from ..reconcile.owner import is_followed_node
 from ..runtime_files import FOLLOW_PODS, UNSTORED, is_running, read_runtime_file, write_runtime_file
 from ..state_dir import FOLLOW, StateDir

@@ -12,6 +12,9 @@ import zlib
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from ..announcements.link_answer import LINK_ANSWERS, LinkAnswer
+from ..announcements.link_answers import ask_links
+from ..announcements.state import ANNOUNCEMENTS
 from ..cluster.lenient import mappings_among
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
@@ -20,10 +23,7 @@ from ..diagnosis.summary import Fact, Summary
 from ..felix.options import FloatingIPOptions
 from ..finding import BROKEN, NOTE, WARNING, Code, Finding, merge_subjects
 from ..netfilter.rules.addresses import family_of, parse_address
-from ..node_state.parts.announcements import ANNOUNCEMENTS
 from ..node_state.state import NodeState
-from ..own_table.link_answer import LINK_ANSWERS, LinkAnswer
-from ..own_table.link_answers import ask_links
 from .comparison import Comparison
 from .floating_summary import TOPIC as FLOATING_TOPIC
 from .floating_summary import FloatingSummary

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from ..announcements.link_answer import LinkAnswer
+from ..announcements.link_answers import announced_now, ask_links, with_old_nodes
 from ..cluster.input import cluster_objects
 from ..felix.floating_ips.objects import named_mappings
 from ..felix.options import FloatingIPOptions
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, announced_in, part_of
 from ..node_state.state import NodeState
-from ..own_table.link_answer import LinkAnswer
-from ..own_table.link_answers import announced_now, ask_links, with_old_nodes
 from ..reconcile.context import RunContext
 from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.states import ModuleOptions

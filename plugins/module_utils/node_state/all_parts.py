@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from ..announcements import state as announcements
 from .part import Part
 from .parts import (
     addresses,
-    announcements,
     flows,
     follower,
     health_checks,

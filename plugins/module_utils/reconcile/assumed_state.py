@@ -9,6 +9,7 @@ import copy
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
+from ..announcements.state import ANNOUNCEMENTS
 from ..netfilter.backend_names import AUTO
 from ..netfilter.kernel.backend import IptablesTools
 from ..netfilter.model import CurrentSet
@@ -17,7 +18,6 @@ from ..netfilter.plan.sets import ipset_family
 from ..netfilter.rules.save_format import Dump
 from ..node_state.check_mode import CheckModeState
 from ..node_state.part import Part
-from ..node_state.parts.announcements import ANNOUNCEMENTS
 from ..node_state.state import NodeState
 from .dataplane import DataplanePlan
 from .iptables.change import PlannedChange

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
+from ..announcements.link_answer import LINK_ANSWERS
 from ..cluster.input import with_one_file
 from ..cluster.lenient import value_at
 from ..felix.effects.judge import node_effects
@@ -24,7 +25,6 @@ from ..netfilter.nftables.own_table import EGRESS
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
-from ..own_table.link_answer import LINK_ANSWERS
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, POOLS, OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use

@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
+from ...announcements.holder import AddressHolder
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import start_again
@@ -26,7 +27,6 @@ from .. import pod_unit
 from ..commit_confirm.guard import is_unfinished
 from ..pod_entries import has_lasting_work, needs_follower
 from .closing import close_sockets_in_background
-from .holder import AddressHolder
 from .kept_module import KeptModule
 from .loop import EventSource, Log, Loop
 from .pod_source import PodSource

@@ -58,7 +58,7 @@ def heal(state_dir: StateDir, log: Log) -> bool:
 def _tell_neighbours(log: Log) -> bool:
     """A router can have learned another MAC from an answer that this node has not seen."""
     if announces_addresses():
-        from ...reconcile.own_table.announcements import repeat_announcements
+        from ...announcements.plan import repeat_announcements
 
         try:
             repeat_announcements()

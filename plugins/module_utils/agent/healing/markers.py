@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ...announcements.noted_addresses import ANNOUNCED
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.backend import iptables_of_backend
 from ...netfilter.kernel.ipset import Ipset
@@ -21,7 +22,6 @@ from ...netfilter.kernel.netlink import is_dormant
 from ...netfilter.kernel.nft import Nft, has_elements, has_rules
 from ...netfilter.kernel.programs import FELIX_PROGRAMS, running_programs
 from ...netfilter.nftables.own_table import TABLE
-from ...reconcile.announced_addresses import ANNOUNCED
 from ...reconcile.iptables.markers import CONTENTS, HAS_CONTENT, HAS_RULE, HAS_RULES, NFTABLES, digest_of
 from ...runtime_files import is_running
 from ...state_dir import FOLLOW
@@ -42,7 +42,7 @@ def own_table_faults(configuration: Configuration) -> list[str]:
     try:
         missing = list(_missing_in_nftables(markers, of_own_table=True))
         if markers.get(ANNOUNCED):
-            from ...reconcile.own_table.announcements import missing_announcements
+            from ...announcements.plan import missing_announcements
 
             missing += missing_announcements(markers[ANNOUNCED])
     except (NetfilterError, KeyError, ValueError, TypeError) as error:

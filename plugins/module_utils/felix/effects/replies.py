@@ -21,6 +21,7 @@ from contextlib import suppress
 from functools import cached_property
 from ipaddress import ip_address
 
+from ...announcements.link_answers import answers_for_own
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import list_flows
 from ...netfilter.kernel.routes import OVERLAYS
@@ -28,7 +29,6 @@ from ...netfilter.model import IPV4
 from ...netfilter.nftables.own_table import announced_in
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
-from ...own_table.link_answers import answers_for_own
 from ...trace.compare.chosen_sources import own_table_in
 from ...trace.evaluate.connection import Exchange
 from ...trace.evaluate.later_packets import LaterPackets

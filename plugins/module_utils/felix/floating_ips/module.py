@@ -10,6 +10,7 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any
 
+from ...announcements.state import ANNOUNCEMENTS
 from ...cluster.input import ClusterFile, cluster_objects, inline_mistakes, node_name_of, objects_by_kind, read_input
 from ...cluster.kinds import WORKLOAD_KINDS, names_of_pods
 from ...cluster.lenient import mappings_among
@@ -19,7 +20,6 @@ from ...netfilter.nftables.own_table import FIP_DNAT as OWN_DNAT
 from ...netfilter.nftables.own_table import FLOATING_IP_MODULE, rules_of
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...node_state.local_pods import absent_pods
-from ...node_state.parts.announcements import ANNOUNCEMENTS
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
 from ...own_table.entry_checks import refuse_empty_key, refuse_group_addresses

@@ -11,6 +11,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
+from ...announcements.noted_addresses import note_addresses, noted_addresses
+from ...announcements.plan import AnnouncementPlan
 from ...finding import Message
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.kernel.conntrack import FlowSelector, wrong_sources
@@ -37,7 +39,6 @@ from ...node_state.state import NodeState
 from ...trace.compare.address_names import AddressName
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.rule_set import RuleSet
-from ..announced_addresses import note_addresses, noted_addresses
 from ..context import RunContext
 from ..dataplane import Dataplane, PlanSummary, Summarized
 from ..differences import ANNOUNCEMENT, Differences, summarize_kinds
@@ -47,7 +48,6 @@ from ..nftables.dataplane import NftablesDataplane
 from ..nftables.left_tables import LeftTables
 from ..nftables.plan import NftablesPlan, TableState
 from ..node_rules import read_node_rules
-from .announcements import AnnouncementPlan
 
 _AddressNames = Callable[[RuleSet, RuleSet], Sequence[AddressName]]
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from ....module_utils.own_table.link_answer import LinkAnswer
+from ....module_utils.announcements.link_answer import LinkAnswer
 from ....module_utils.reconcile.node_harm import ANSWERED, NodeHarm
 from ...common.report.host_ranges import compact_hosts
 from .evidence import HostEvidence

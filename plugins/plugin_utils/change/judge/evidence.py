@@ -9,9 +9,9 @@ import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.announcements.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
-from ....module_utils.own_table.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.reconcile.node_harm import NodeHarm
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ....module_utils.trace.compare.traffic import TrafficEffects

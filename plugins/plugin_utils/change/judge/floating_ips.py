@@ -11,7 +11,7 @@ from functools import cached_property
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 from typing import Any, NamedTuple
 
-from ....module_utils.own_table.link_answer import LinkAnswer
+from ....module_utils.announcements.link_answer import LinkAnswer
 from ....module_utils.own_table.mapping_keys import MappingKeys
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, MAPPING_KEYS
 from ....module_utils.trace.compare.kinds import Failure, PodPlace

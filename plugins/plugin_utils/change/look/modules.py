@@ -11,6 +11,7 @@ from functools import cached_property
 from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.announcements.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.expectations.results import (
     EXPECTED,
     EntryPaths,
@@ -20,7 +21,6 @@ from ....module_utils.expectations.results import (
     module_with_objects,
 )
 from ....module_utils.felix.ip_pools import read_pools
-from ....module_utils.own_table.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses
 from ....module_utils.reconcile.result import CAUSES, OFFER, edits_in

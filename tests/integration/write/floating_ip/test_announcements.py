@@ -8,17 +8,17 @@ from __future__ import annotations
 import socket
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.plan import (
+    AnnouncementPlan,
+    missing_announcements,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.state import ANNOUNCEMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.announcements import ANNOUNCEMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import GivingWay
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.own_table.announcements import (
-    AnnouncementPlan,
-    missing_announcements,
-)
 from support.harness.waiting import wait_until
 from support.packets.segment import segment
 

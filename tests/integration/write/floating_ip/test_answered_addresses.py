@@ -10,8 +10,8 @@ import threading
 from contextlib import ExitStack, closing
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.link_answers import ask_links
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.own_table.link_answers import ask_links
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from support.drivers.role import DrivenFleet
 from support.fakes.kubelet import Kubelet

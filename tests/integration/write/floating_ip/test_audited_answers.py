@@ -8,10 +8,10 @@ from __future__ import annotations
 import json
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.plan import AnnouncementPlan
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import audit_node
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.own_table.announcements import AnnouncementPlan
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import SUMMARY
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.all_checks import findings_across

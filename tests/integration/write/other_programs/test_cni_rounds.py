@@ -24,12 +24,12 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements import neighbour_discovery
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import (
     EFFECTS,
     EntryEffect,
     NodeEffects,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import neighbour_discovery
 from ansible_collections.metal.nodenet.plugins.modules import ingress_filter
 from fuzz.budget import sample_size
 from support.drivers.calico import foreign_parts, rules

@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import keep_only, locked
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.neighbour_discovery import (
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.neighbour_discovery import (
     LinkAddress,
     tell_neighbours,
 )

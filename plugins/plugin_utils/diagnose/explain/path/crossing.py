@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from .....module_utils.announcements.state import ANNOUNCEMENTS
 from .....module_utils.diagnosis.cause import Cause, Status
 from .....module_utils.diagnosis.checks.pod_routes import POD_ROUTE
 from .....module_utils.diagnosis.networks.cni import WIREGUARD
@@ -20,7 +21,6 @@ from .....module_utils.diagnosis.pod_network.peer_route import PeerRoute
 from .....module_utils.diagnosis.view import NodeView
 from .....module_utils.diagnosis.way_back import reply_drop
 from .....module_utils.netfilter.kernel.routes import Link, Neighbour, Route
-from .....module_utils.node_state.parts.announcements import ANNOUNCEMENTS
 from .....module_utils.node_state.parts.wireguard import WIREGUARD_DEVICES, WireguardDevice
 from .....module_utils.trace.model.packets import Branch
 from .....module_utils.trace.model.ranges import only, single

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from .....module_utils.announcements.state import ANNOUNCEMENTS
 from .....module_utils.diagnosis.cause import Cause, Status
 from .....module_utils.diagnosis.check import Hop
 from .....module_utils.diagnosis.checks.absent_pods import FLOATING_IP_DEAD
@@ -16,7 +17,6 @@ from .....module_utils.felix import names
 from .....module_utils.finding import NOTE, Code
 from .....module_utils.netfilter.nftables.own_table import FIP_DNAT, FIP_SNAT, announced_in, is_own_table
 from .....module_utils.node_state.inside_pods import INSIDE_PODS
-from .....module_utils.node_state.parts.announcements import ANNOUNCEMENTS
 from .....module_utils.own_table.floating_rules import keys_in
 from .....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from .....module_utils.trace.model.describe import describe_endpoint

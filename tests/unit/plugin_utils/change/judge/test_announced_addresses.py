@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timezone
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.own_table.link_answer import LinkAnswer
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.link_answer import LinkAnswer
 from ansible_collections.metal.nodenet.plugins.module_utils.own_table.mapping_keys import MappingKeys
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.announcements import (
     without_judged,

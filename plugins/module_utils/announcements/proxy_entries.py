@@ -24,10 +24,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
-from ..errors import NetfilterError
-from ..model import IPV4, IPV6
-from .netlink import NETLINK_ROUTE, Netlink, attribute, attributes
-from .routes import LOCAL_TABLE, OWN_PROTOCOL
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.netlink import NETLINK_ROUTE, Netlink, attribute, attributes
+from ..netfilter.kernel.routes import LOCAL_TABLE, OWN_PROTOCOL
+from ..netfilter.model import IPV4, IPV6
 
 PROXY_NDP = "net/ipv6/conf/all/proxy_ndp"
 

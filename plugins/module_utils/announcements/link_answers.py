@@ -19,14 +19,14 @@ from ..cluster.lenient import mappings_among, value_at
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import list_flows
-from ..netfilter.kernel.neighbour_discovery import LinkAddress, who_answers
 from ..netfilter.kernel.routes import PAIRS
 from ..netfilter.rules.addresses import family_of
-from ..node_state.parts.announcements import ANNOUNCEMENTS, place_in_subnet, place_towards
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.parts.sysctls import sysctl_part
 from ..node_state.state import NodeState
 from .link_answer import LinkAnswer
+from .neighbour_discovery import LinkAddress, who_answers
+from .state import ANNOUNCEMENTS, place_in_subnet, place_towards
 
 _ARP_IGNORE = sysctl_part("net/ipv4/conf/all/arp_ignore")
 

@@ -16,7 +16,7 @@ from enum import Enum, auto
 from itertools import chain, groupby, starmap
 from typing import NamedTuple
 
-from ..errors import NetfilterError
+from ..netfilter.errors import NetfilterError
 
 _ETH_P_ARP, _BROADCAST = 0x0806, b"\xff" * 6
 #: Kinds and lengths of the addresses, the operation, and MAC and address of sender and target.

@@ -21,22 +21,22 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
-from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.announcements import Announcement
-from ...netfilter.kernel.neighbour_discovery import LinkAddress, NeighbourListener, Remark
-from ...netfilter.kernel.rtnetlink import link_condition
-from ...netfilter.model import FAMILIES
-from ...netfilter.nftables.own_table import announced_in, part_of
-from ...node_state.from_kernel import KernelState
-from ...node_state.parts.announcements import ANNOUNCEMENTS, NO_SOURCE
-from ...reconcile.announced_addresses import noted_addresses
-from ...reconcile.context import GivingWay
-from ...reconcile.own_table.announcements import AnnouncementPlan, repeat_announcements
-from ..lock import LockedError, lock_time, module_locked
-from ..pod_entries import POD_MODULES
-from .loop import Loop
-from .quick_nft import QuickNft
+from ..agent.follow.loop import Loop
+from ..agent.follow.quick_nft import QuickNft
+from ..agent.lock import LockedError, lock_time, module_locked
+from ..agent.pod_entries import POD_MODULES
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.rtnetlink import link_condition
+from ..netfilter.model import FAMILIES
+from ..netfilter.nftables.own_table import announced_in, part_of
+from ..node_state.from_kernel import KernelState
+from ..reconcile.context import GivingWay
+from .neighbour_discovery import LinkAddress, NeighbourListener, Remark
+from .noted_addresses import noted_addresses
+from .plan import AnnouncementPlan, repeat_announcements
+from .proxy_entries import Announcement
 from .rivals import RivalWatch
+from .state import ANNOUNCEMENTS, NO_SOURCE
 
 #: Seconds: for how long claims are repeated, the pause between them, and that between two while nothing happens.
 _REPEATING_TIME, _REPEATING_PAUSE, _IDLE_PAUSE = 5.0, 1.0, 60.0

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from ipaddress import ip_address, ip_interface, ip_network
 
-from ...netfilter.kernel.announcements import PROXY_NDP, Announcement, read_announcements
-from ...netfilter.kernel.neighbour_discovery import LinkAddress
-from ...netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, Link
-from ..part import Part
-from .network import Network
-from .sysctls import read_sysctl
+from ..netfilter.kernel.routes import MAIN_TABLE, OVERLAYS, Link
+from ..node_state.part import Part
+from ..node_state.parts.network import Network
+from ..node_state.parts.sysctls import read_sysctl
+from .neighbour_discovery import LinkAddress
+from .proxy_entries import PROXY_NDP, Announcement, read_announcements
 
 #: ``LinkAddress.source`` on a link without an IPv4 address.
 NO_SOURCE = "0.0.0.0"

@@ -9,8 +9,8 @@ import random
 from collections.abc import Sequence
 from ipaddress import ip_address, ip_interface
 
-from ...netfilter.kernel.neighbour_discovery import LinkAddress, who_answers
-from ...node_state.parts.network import Network
+from ..node_state.parts.network import Network
+from .neighbour_discovery import LinkAddress, who_answers
 
 #: A machine that answers for so many random addresses of a subnet answers for everybody.
 _PROBES = 4

@@ -15,12 +15,12 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 
-from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.neighbour_discovery import LinkAddress, who_answers
-from ...netfilter.kernel.rtnetlink import read_links
-from ...node_state.parts.announcements import NO_SOURCE
-from ...node_state.parts.network import Network
-from ...reconcile.own_table.other_holders import other_holders
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.rtnetlink import read_links
+from ..node_state.parts.network import Network
+from .neighbour_discovery import LinkAddress, who_answers
+from .other_holders import other_holders
+from .state import NO_SOURCE
 
 #: Seconds between two questions for an address for which another machine answers.
 _ASKING_PAUSE = 2.0

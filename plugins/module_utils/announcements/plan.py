@@ -10,23 +10,23 @@ from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any
 
-from ...netfilter.diff_entry import DiffEntry, Section
-from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.announcements import PROXY_NDP, Announcement, add_announcement, delete_announcement
-from ...netfilter.kernel.neighbour_discovery import LinkAddress, ask_for_claims, tell_neighbours
-from ...netfilter.kernel.rtnetlink import link_condition, read_links
-from ...netfilter.model import FAMILIES, IPV6
-from ...netfilter.rules.addresses import family_of
-from ...node_state.from_kernel import KernelState
-from ...node_state.parts.announcements import ANNOUNCEMENTS, NO_SOURCE, place_in_subnet, place_towards
-from ...node_state.parts.network import NETWORK, Network
-from ...node_state.parts.sysctls import read_sysctl
-from ...node_state.state import NodeState
-from ...runtime_files import read_runtime_file, write_runtime_file
-from ..announced_addresses import ANNOUNCED
-from ..context import GivingWay
-from ..failure import Undo
+from ..netfilter.diff_entry import DiffEntry, Section
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.rtnetlink import link_condition, read_links
+from ..netfilter.model import FAMILIES, IPV6
+from ..netfilter.rules.addresses import family_of
+from ..node_state.from_kernel import KernelState
+from ..node_state.parts.network import NETWORK, Network
+from ..node_state.parts.sysctls import read_sysctl
+from ..node_state.state import NodeState
+from ..reconcile.context import GivingWay
+from ..reconcile.failure import Undo
+from ..runtime_files import read_runtime_file, write_runtime_file
+from .neighbour_discovery import LinkAddress, ask_for_claims, tell_neighbours
+from .noted_addresses import ANNOUNCED
 from .other_holders import other_holders
+from .proxy_entries import PROXY_NDP, Announcement, add_announcement, delete_announcement
+from .state import ANNOUNCEMENTS, NO_SOURCE, place_in_subnet, place_towards
 
 #: A runtime file with the values that sysctls had before the first announcement.
 _OLD_SYSCTLS = "announcement-sysctls"
