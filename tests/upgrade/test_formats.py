@@ -28,6 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing import confirmed_places
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.state import ANNOUNCEMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.corrections import Correction
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.heartbeats import HEARTBEATS
@@ -224,7 +225,8 @@ def current_formats(folder):
     followed.save()
     found[formats.FOLLOWED_OBJECTS.name].update(keys(json.loads((folder / "follow/followed.json").read_text())))
     captured = {**capture(NodeState()),
-                "facts": {part.key: part.unknown for part in PARTS if part.read and part not in AUDITED_SYSCTLS}}
+                "facts": {part.key: part.unknown for part in (*PARTS, ANNOUNCEMENTS)
+                          if part.read and part not in AUDITED_SYSCTLS}}
     found[formats.COLLECTED_NODE.name].update([*vars(Collected()), *LogEntry._fields, *Link._fields, *Route._fields,
                                                *Neighbour._fields, *FdbEntry._fields, *CurrentSet._fields,
                                                *keys(captured)])

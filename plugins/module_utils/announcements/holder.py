@@ -18,19 +18,15 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Mapping, Sequence
 
-from ..agent.follow.loop import Loop
-from ..agent.follow.quick_nft import QuickNft
-from ..agent.lock import LockedError, lock_time, module_locked
-from ..agent.pod_entries import POD_MODULES
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.rtnetlink import link_condition
 from ..netfilter.model import FAMILIES
 from ..netfilter.nftables.own_table import announced_in, part_of
 from ..node_state.from_kernel import KernelState
-from ..reconcile.context import GivingWay
+from ..node_state.state import NodeState
+from .giving_way import GivingWay
 from .neighbour_discovery import LinkAddress, NeighbourListener, Remark
 from .noted_addresses import noted_addresses
 from .plan import AnnouncementPlan, repeat_announcements
@@ -49,10 +45,18 @@ _LOOK_DELAY = 0.05
 
 
 class AddressHolder:
-    """Implements :class:`EventSource`."""
+    """A loop calls :meth:`step` at least once a second, and whenever that is due."""
 
-    def __init__(self, loop: Loop) -> None:
-        self._loop = loop
+    def __init__(self, modules: Sequence[str], changed: threading.Condition, log: Callable[[str], None],
+                 time_of_last_run: Callable[[], int],
+                 unless_locked: Callable[[str, Callable[[NodeState, str], None]], None]) -> None:
+        """``modules``: those that can announce addresses. ``changed``: wakes the loop.
+
+        ``unless_locked`` takes the lock of a module, and calls a function with the node's state and that module. It
+        does nothing while another program holds the lock.
+        """
+        self._modules, self._changed, self._log = modules, changed, log
+        self._time_of_last_run, self._unless_locked = time_of_last_run, unless_locked
         #: MAC, carrier and its changes, for the link of each address for which the node answers.
         self._held: Mapping[str, tuple[str, bool, int]] = {}
         #: The addresses for which it should answer, and does not.
@@ -61,7 +65,7 @@ class AddressHolder:
         self._left_to_others: list[LinkAddress] = []
         self._listener: NeighbourListener | None = None
         self._rivals: RivalWatch | None = None
-        self._lock_time, self._last_reply = -1, -math.inf
+        self._last_run, self._last_reply = -1, -math.inf
         self._next_look = self._last_attempt = self._last_change = self._last_claim = self._repeats_until = -math.inf
 
     def start(self) -> None:
@@ -80,9 +84,9 @@ class AddressHolder:
 
     def step(self) -> None:
         """Look at the announcements, and repeat the claims, if that is due."""
-        now, last_run = time.monotonic(), self._lock_time
-        self._lock_time = lock_time(self._loop.state_dir)
-        if self._lock_time != last_run:
+        now, last_run = time.monotonic(), self._last_run
+        self._last_run = self._time_of_last_run()
+        if self._last_run != last_run:
             # Another node may have claimed an address in the same run, which was then rolled back.
             self._next_look = self._last_change = now
             self._repeats_until = now + _REPEATING_TIME
@@ -96,7 +100,7 @@ class AddressHolder:
                 repeat_announcements()
         except NetfilterError as error:
             self._next_look = now + _LONGEST_RETRY
-            self._loop.log(f"announcements: {error}")
+            self._log(f"announcements: {error}")
 
     def _next_claim(self) -> float:
         if not self._held:
@@ -108,7 +112,7 @@ class AddressHolder:
         announcements = [entry for entry in KernelState().read(ANNOUNCEMENTS) if entry.is_complete]
         links = {name: link_condition(name) for name in {announcement.link for announcement in announcements}}
         held = {announcement.address: links[announcement.link] for announcement in announcements}
-        missing = {address for module in POD_MODULES for address in noted_addresses(module)}
+        missing = {address for module in self._modules for address in noted_addresses(module)}
         missing = missing.union(self._held) - {*held}
         if held.items() - self._held.items():
             self._repeats_until = now + _REPEATING_TIME
@@ -141,24 +145,24 @@ class AddressHolder:
                                  name="claims").start()
             self._listener.listen_for(self._missing.union(self._held))
         except OSError as error:
-            self._loop.log(f"the claims of other machines cannot be heard: {error}")
+            self._log(f"the claims of other machines cannot be heard: {error}")
 
     def _answer_again(self) -> None:
         """Announce what the rules have, unless another machine holds it. Healing logs why it cannot be announced."""
         self._left_to_others = []
-        for module in POD_MODULES:
-            with suppress(LockedError), module_locked(self._loop.state_dir, module):
-                node = KernelState()
-                node.new_nft = QuickNft
-                addresses = [address for family in node.families()
-                             for address in announced_in(part_of(node.own_table(family), module))]
-                plan = AnnouncementPlan(node, addresses, FAMILIES, lambda _warning: None, GivingWay.AFTER_RULES,
-                                        may_end=lambda _address: False)
-                plan.announce([])
-                self._left_to_others += plan.left_to_others
-                for place in plan.beginning:
-                    self._last_change = time.monotonic()
-                    self._loop.log(f"{place.address} is announced on {place.link} again")
+        for module in self._modules:
+            self._unless_locked(module, self._answer_for_module)
+
+    def _answer_for_module(self, node: NodeState, module: str) -> None:
+        addresses = [address for family in node.families()
+                     for address in announced_in(part_of(node.own_table(family), module))]
+        plan = AnnouncementPlan(node, addresses, FAMILIES, lambda _warning: None, GivingWay.AFTER_RULES,
+                                may_end=lambda _address: False)
+        plan.announce([])
+        self._left_to_others += plan.left_to_others
+        for place in plan.beginning:
+            self._last_change = time.monotonic()
+            self._log(f"{place.address} is announced on {place.link} again")
 
     def _listen(self, listener: NeighbourListener, rivals: RivalWatch) -> None:
         while True:
@@ -187,13 +191,13 @@ class AddressHolder:
         if address in self._held:
             self._claim_for(_REPEATING_TIME)
         elif address in self._missing:
-            with self._loop.changed:
+            with self._changed:
                 self._last_change = time.monotonic()
                 self.look_soon()
-                self._loop.changed.notify_all()
+                self._changed.notify_all()
 
     def _claim_for(self, seconds: float) -> None:
         """Send claims for so long. With 0, send one, unless one has just been sent."""
-        with self._loop.changed:
+        with self._changed:
             self._repeats_until = max(self._repeats_until, time.monotonic() + seconds)
-            self._loop.changed.notify_all()
+            self._changed.notify_all()

@@ -9,13 +9,10 @@ unknown, so an address for which nobody answers can still work through a route t
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
-from typing import Any
 
-from ..cluster.inside import ClusterAddresses
-from ..cluster.lenient import mappings_among, value_at
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import list_flows
@@ -114,14 +111,11 @@ def _is_routed(node: NodeState, place: LinkAddress) -> bool:
     return False
 
 
-def with_old_nodes(node: NodeState, answer: LinkAnswer, objects: Sequence[Any]) -> LinkAnswer:
-    """Return an answer with the Nodes that have its MACs. The same link is asked for the addresses of all Nodes."""
+def names_behind(node: NodeState, answer: LinkAnswer, names: Mapping[str, str]) -> dict[str, str]:
+    """Return the machine behind each MAC of an answer. The same link is asked for the addresses in ``names``."""
     network = node.read(NETWORK)
     on_link = network._replace(links={answer.link: network.links[answer.link]})
-    names = {address: str(value_at(item, "metadata", "name")) for item in mappings_among(list(objects))
-             if item.get("kind") == "Node" for address in ClusterAddresses.of([item]).nodes}
     addresses = sorted(names.keys() - {answer.address, *node.addresses()})
     places = (place_in_subnet(on_link, address) for address in addresses)
     macs = _other_machines(network, list(filter(None, places)), needs_all=False)[0]
-    return answer._replace(old_nodes={mac: names[address] for address in macs for mac in macs[address]
-                                      if mac in (answer.others or ())})
+    return {mac: names[address] for address in macs for mac in macs[address] if mac in (answer.others or ())}

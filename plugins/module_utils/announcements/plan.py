@@ -15,13 +15,13 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.rtnetlink import link_condition, read_links
 from ..netfilter.model import FAMILIES, IPV6
 from ..netfilter.rules.addresses import family_of
+from ..netfilter.undo import Undo
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.parts.sysctls import read_sysctl
 from ..node_state.state import NodeState
-from ..reconcile.context import GivingWay
-from ..reconcile.failure import Undo
 from ..runtime_files import read_runtime_file, write_runtime_file
+from .giving_way import GivingWay
 from .neighbour_discovery import LinkAddress, ask_for_claims, tell_neighbours
 from .noted_addresses import ANNOUNCED
 from .other_holders import other_holders

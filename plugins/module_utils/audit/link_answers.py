@@ -10,8 +10,8 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
+from ..announcements.fleet_answers import AnnouncementSummary
 from ..announcements.link_answer import LINK_ANSWERS, LinkAnswer
 from ..announcements.link_answers import ask_links
 from ..announcements.state import ANNOUNCEMENTS
@@ -44,15 +44,6 @@ CONTESTED = Code(
 _ASKING_NODES = 20
 
 
-class AnnouncementSummary(NamedTuple):
-    """One node, in both families."""
-
-    announced: Sequence[str] = ()
-    #: The other floating IPs of its subnets, by whether it has got an answer.
-    heard: Sequence[str] = ()
-    silent: Sequence[str] = ()
-
-
 def answer_findings(node: NodeState, comparisons: Sequence[Comparison], summary: Summary) -> list[Finding]:
     """Return the findings about a node, and add its facts to ``summary``, which must have its floating IPs."""
     try:
@@ -63,16 +54,9 @@ def answer_findings(node: NodeState, comparisons: Sequence[Comparison], summary:
         # A defect here must not hide the outage that another check finds.
         return [failure_of("who answers for the floating IPs could not be checked", error).finding()]
     if answers:
-        Fact(TOPIC, _summary(answers)).add_to(summary)
+        Fact(TOPIC, AnnouncementSummary.of(answers)).add_to(summary)
     return list(merge_subjects(finding for answer in answers if answer.announces or answer.address in mapped
                                for finding in _findings(answer)).values())
-
-
-def _summary(answers: Sequence[LinkAnswer]) -> AnnouncementSummary:
-    others = [answer for answer in answers if not answer.announces]
-    return AnnouncementSummary([answer.address for answer in answers if answer.announces],
-                               [answer.address for answer in others if answer.others],
-                               [answer.address for answer in others if answer.others == []])
 
 
 def _answers(node: NodeState, mapped: set[str], comparisons: Sequence[Comparison]) -> list[LinkAnswer]:

@@ -16,6 +16,7 @@ from ..agent.earlier_runs import read_earlier_runs
 from ..agent.follow.health import read_follower, read_pods_of_entries
 from ..agent.modules import MODULES
 from ..agent.own_entries import has_own_entries, has_pod_names
+from ..announcements.state import ANNOUNCEMENTS
 from ..audit.audit import ModuleAudit, Read, audit
 from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
@@ -47,7 +48,7 @@ from ..runs.privileges import lacks_net_admin
 from ..state_dir import DEFAULT_PATH, StateDir
 
 #: What a copy of the node's state has besides the parts of ``node_state``.
-MORE_PARTS = (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)
+MORE_PARTS = (ANNOUNCEMENTS, PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)
 #: A packed response also has this key if checks have crashed.
 TRACEBACKS = "tracebacks"
 OWN_ROLLBACK = Code(

@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from ..announcements.link_answer import LinkAnswer
-from ..announcements.link_answers import announced_now, ask_links, with_old_nodes
+from ..announcements.link_answers import announced_now, ask_links
 from ..cluster.input import cluster_objects
 from ..felix.floating_ips.objects import named_mappings
+from ..felix.floating_ips.old_nodes import with_old_nodes
 from ..felix.options import FloatingIPOptions
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, announced_in, part_of

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..announcements import state as announcements
 from .part import Part
 from .parts import (
     addresses,
@@ -40,7 +39,6 @@ PARTS: tuple[Part[Any], ...] = (
     network.NETWORK,
     neighbours.NEIGHBOURS,
     neighbours.FDB,
-    announcements.ANNOUNCEMENTS,
     wireguard.WIREGUARD_DEVICES,
     host.LEGACY_TABLES,
     *flows.UDP_FLOWS.values(),

@@ -10,9 +10,9 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from enum import Enum, auto
 from typing import TYPE_CHECKING, Any
 
+from ..announcements.giving_way import GivingWay
 from ..finding import Message
 from ..netfilter.backend_names import AUTO
 from ..netfilter.errors import BackendError, NetfilterError
@@ -38,16 +38,6 @@ _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
 
 class WriteNeeded(Exception):
     """A run has stopped before its first change, because ``RunContext.may_write`` is false."""
-
-
-class GivingWay(Enum):
-    """When a run asks whether another machine holds an address, which it then does not begin to announce."""
-
-    #: The run of a user has asked before, and refuses such an address unless that is accepted.
-    NEVER = auto()
-    BEFORE_PLAN = auto()
-    #: Only for some milliseconds, because clients wait. The service for pods asks again.
-    AFTER_RULES = auto()
 
 
 class RunContext:

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 from ..finding import Message
 from ..netfilter.diff_entry import DiffEntry
+from ..netfilter.undo import Undo
 from ..trace.compare.traffic import RulesChange
 from .differences import Differences
-from .failure import Undo
 
 if TYPE_CHECKING:
     from ..netfilter.kernel.conntrack import FlowSelector

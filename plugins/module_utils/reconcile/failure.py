@@ -5,21 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..netfilter.errors import NetfilterError, ToolError
 from ..netfilter.kernel.repetition import renew_limit
+from ..netfilter.undo import Undo
 from .timings import PhaseTimer
-
-
-class Undo(NamedTuple):
-    """How to undo what was written for one address family."""
-
-    label: str
-    #: Undoes it, and returns the tables that were restored. The argument receives sentences about what stays.
-    undo: Callable[[list[str]], list[str]]
 
 
 class ReconcileError(NetfilterError):

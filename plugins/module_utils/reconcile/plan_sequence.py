@@ -11,11 +11,11 @@ from functools import reduce
 
 from ..netfilter.diff_entry import DiffEntry
 from ..netfilter.kernel.conntrack import FlowSelector
+from ..netfilter.undo import Undo
 from ..trace.compare.traffic import RulesChange
 from .context import RunContext
 from .dataplane import DataplanePlan, PlanSummary, RunPlan, Summarized
 from .differences import Differences
-from .failure import Undo
 from .node_rules import read_node_rules
 
 

@@ -35,6 +35,7 @@ _LAYERS = (
     ("own_table", "pods"),
     ("cluster",),
     ("reconcile",),
+    ("announcements",),
     ("runtime_files", "sysctl_files"),
     ("state_dir", "trace"),
     ("stored", "node_state"),

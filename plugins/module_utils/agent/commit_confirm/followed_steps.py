@@ -15,11 +15,12 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
+from ...announcements.giving_way import GivingWay
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.nftables.own_table import OWN_LISTS
-from ...reconcile.context import GivingWay, RunContext
+from ...reconcile.context import RunContext
 from ...reconcile.owner import SERVICE_MODULE, is_followed_node
 from ...reconcile.result import RunResult
 from ...reconcile.run import run

@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
+from ...announcements.giving_way import GivingWay
 from ...felix.floating_ips.chains import mappings_in, stale_flows_between
 from ...ingress.edits import IngressEdit
 from ...netfilter.diff_entry import DiffEntry
@@ -36,7 +37,7 @@ from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
 from ...pods.lookup import directory_of
 from ...pods.selection import SelectedPod, names_pods, selects
-from ...reconcile.context import GivingWay, RunContext
+from ...reconcile.context import RunContext
 from ...reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
 from ...reconcile.states import RunOptions
 

@@ -16,7 +16,6 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from ...announcements.holder import AddressHolder
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import start_again
@@ -27,6 +26,7 @@ from .. import pod_unit
 from ..commit_confirm.guard import is_unfinished
 from ..pod_entries import has_lasting_work, needs_follower
 from .closing import close_sockets_in_background
+from .held_addresses import address_holder
 from .kept_module import KeptModule
 from .loop import EventSource, Log, Loop
 from .pod_source import PodSource
@@ -107,7 +107,7 @@ def follow_pods(state_dir: StateDir, log: Log) -> None:
 
 def _sources_of_node(loop: Loop, modules: Sequence[KeptModule]) -> list[EventSource]:
     """Return the sources that need no cluster."""
-    holder = AddressHolder(loop)
+    holder = address_holder(loop)
     return [*(TableWatch(loop, module) for module in modules), PodSource(loop, modules, holder.look_soon), holder]
 
 

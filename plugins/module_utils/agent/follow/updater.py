@@ -11,6 +11,7 @@ from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
 
+from ...announcements.giving_way import GivingWay
 from ...cluster.input import cluster_objects
 from ...cluster.kinds import markers
 from ...finding import text_of
@@ -30,7 +31,7 @@ from ...netfilter.nftables.own_table import PREFIXES
 from ...netfilter.plan.summary import describe_counts
 from ...node_state.from_kernel import KernelState
 from ...pods.local import LOCAL_PODS, LocalPod
-from ...reconcile.context import GivingWay, RunContext
+from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.iptables import route_localnet
 from ...reconcile.nftables.left_tables import LeftTables

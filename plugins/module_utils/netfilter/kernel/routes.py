@@ -28,7 +28,7 @@ BIRD_PROTOCOL, FELIX_PROTOCOL = 12, 80
 #: Kinds of links that CNIs use to reach the pods of other nodes.
 OVERLAYS = ("vxlan", "geneve", "ipip", "ip6tnl", "gre", "wireguard")
 LOCAL_TABLE, MAIN_TABLE = 255, 254
-#: The protocol of the routes and proxy entries in ``announcements.py``. No routing daemon has registered it.
+#: The protocol of the routes and proxy entries of announcements. No routing daemon has registered it.
 OWN_PROTOCOL = 157
 
 

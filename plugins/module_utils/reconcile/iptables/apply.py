@@ -33,8 +33,9 @@ from ...netfilter.restore.expected_save import ExpectedSave
 from ...netfilter.restore.inputs import restore_inputs
 from ...netfilter.rules.compare import same_chain
 from ...netfilter.rules.save_format import Dump
+from ...netfilter.undo import Undo
 from ..dataplane import Summarized
-from ..failure import Undo, changed_since_check
+from ..failure import changed_since_check
 from ..timings import PhaseTimer
 from .change import FamilyState, PlannedChange
 from .route_localnet import tied_to_rules

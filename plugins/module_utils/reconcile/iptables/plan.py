@@ -24,6 +24,7 @@ from ...netfilter.plan.sets import keep_referenced_sets, plan_sets, without_repa
 from ...netfilter.plan.summary import count_changes, count_members, own_hash, plan_hash
 from ...netfilter.plan.tables import EMPTY_TABLE, plan_family
 from ...netfilter.saved.native_tables import with_comments
+from ...netfilter.undo import Undo
 from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
 from ...trace.compare.traffic import RulesChange
@@ -32,7 +33,6 @@ from ...trace.model.host import Addresses
 from ..context import RunContext
 from ..dataplane import PlanSummary, Summarized
 from ..differences import Differences
-from ..failure import Undo
 from ..node_rules import native_parts, nftables_tables, read_node_rules
 from ..traffic import known_pods
 from .apply import apply_all, write_filter_again

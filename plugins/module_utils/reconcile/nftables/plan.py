@@ -14,13 +14,13 @@ from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.kernel.fingerprint import current_generation, nft_identity
 from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftChain, NftTable
 from ...netfilter.nftables.summary import count_table_changes, hash_tables, owned_changes, table_diff
+from ...netfilter.undo import Undo
 from ...node_state.from_kernel import KernelState
 from ...trace.compare.nftables_changes import changed_part
 from ...trace.compare.traffic import RulesChange
 from ..context import RunContext
 from ..dataplane import PlanSummary, Summarized
 from ..differences import Differences, summarize_kinds
-from ..failure import Undo
 from ..node_rules import read_node_rules
 from ..set_repair import SetRepair
 from .apply import TableTool

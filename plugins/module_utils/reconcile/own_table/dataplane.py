@@ -34,6 +34,7 @@ from ...netfilter.nftables.own_table import (
 from ...netfilter.nftables.plan import TablePlan
 from ...netfilter.nftables.summary import hash_tables
 from ...netfilter.source_flows import SourceChange, entry_chains
+from ...netfilter.undo import Undo
 from ...node_state.from_kernel import KernelState
 from ...node_state.state import NodeState
 from ...trace.compare.address_names import AddressName
@@ -42,7 +43,6 @@ from ...trace.evaluate.rule_set import RuleSet
 from ..context import RunContext
 from ..dataplane import Dataplane, PlanSummary, Summarized
 from ..differences import ANNOUNCEMENT, Differences, summarize_kinds
-from ..failure import Undo
 from ..nftables.apply import TableTool
 from ..nftables.dataplane import NftablesDataplane
 from ..nftables.left_tables import LeftTables

@@ -18,12 +18,12 @@ from ...netfilter.nftables.part_plan import PartPlan
 from ...netfilter.nftables.shared_chains import is_jump, is_own
 from ...netfilter.nftables.spelling import plain_rules
 from ...netfilter.nftables.summary import count_table_changes, hash_tables, owned_changes, table_diff
+from ...netfilter.undo import Undo
 from ...node_state.from_kernel import KernelState
 from ...trace.compare.traffic import RulesChange
 from ..context import RunContext
 from ..dataplane import PlanSummary, Summarized
 from ..differences import Differences, summarize_kinds
-from ..failure import Undo
 from ..iptables.markers import CONTENTS, HAS_CONTENT, HAS_RULE, NFTABLES, digest_of
 from ..node_rules import for_trace, read_node_rules
 from ..set_repair import SetRepair

@@ -26,7 +26,7 @@ from ....module_utils.trace.compare.kinds import Failure
 from ....module_utils.trace.model.ranges import contains, members
 from ....module_utils.trace.model.values import network_ranges
 from ...common.report.traffic import Change
-from .announcements import FleetAnswers
+from .announcements import answers_of
 from .evidence import HostEvidence
 from .floating_ips import FleetFloatingIP
 
@@ -131,7 +131,7 @@ class _FleetAddresses:
 
     def unanswered(self) -> Iterator[MissingEffect]:
         """Yield the floating IPs of a host's subnet for which nobody will answer. A router can have a route for one."""
-        for host, answer in FleetAnswers(self._hosts).unanswered():
+        for host, answer in answers_of(self._hosts).unanswered():
             floating = self._served.get(answer.address)
             if floating and host in floating.after:
                 # A host that asks for its own address has it on a link that does not answer.

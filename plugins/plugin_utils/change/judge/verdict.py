@@ -39,7 +39,7 @@ from ...common.expected.outcomes import ExpectationResult, judge_expectations
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
 from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
-from .announcements import FleetAnswers
+from .announcements import address_conflicts
 from .attribution import HostCauses, causes_by_host
 from .cause import Cause, worst
 from .entry_effects import MissingEffect, is_among, missing_effects, reason_of
@@ -257,7 +257,7 @@ def _of_expectations(results: Iterable[ExpectationResult]) -> Iterator[Harm]:
 
 
 def _of_announcements(hosts: Mapping[str, HostEvidence]) -> Iterator[Harm]:
-    for host, harm in FleetAnswers(hosts).conflicts():
+    for host, harm in address_conflicts(hosts):
         yield Harm(Risk.LOSS if harm.is_certain else Risk.UNKNOWN, harm.subject, (), harm.reason, hosts=(host,),
                    of_node=harm)
 

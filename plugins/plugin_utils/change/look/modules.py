@@ -11,6 +11,7 @@ from functools import cached_property
 from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.announcements.fleet_answers import without_later_hosts
 from ....module_utils.announcements.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.expectations.results import (
     EXPECTED,
@@ -33,7 +34,6 @@ from ...common.variables.settings import KUBE_PROXY, Options
 from ..journal.entries import enter
 from ..journal.records import RolledBackAlone
 from ..journal.written import note_addresses
-from ..judge.announcements import without_later_hosts
 from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
 from ..judge.losses import node_traffic

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from ansible.errors import AnsibleActionFail
 
+from ....module_utils.announcements.fleet_answers import without_judged
 from ...common.report.values import first_of
 from ...common.terminal import show_warning
-from ..judge.announcements import without_judged
 from ..judge.verdict import Ruling, Verdict, judge
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError, compare_input, node_plan, refuse_obstacles, step_errors

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator
 
-from ....module_utils.audit.link_answers import TOPIC, AnnouncementSummary
+from ....module_utils.announcements.fleet_answers import AnnouncementSummary, unheard
+from ....module_utils.audit.link_answers import TOPIC
 from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.messages import first_names
 from .check import AcrossCheck, Summaries
@@ -21,15 +21,9 @@ NOT_HEARD = Code(
 
 def _run(summaries: Summaries) -> Iterator[tuple[str, Finding]]:
     nodes = summaries.facts(TOPIC, "", lambda fields: AnnouncementSummary(*fields))
-    heard = {address for summary in nodes.values() for address in summary.heard}
-    asking: dict[str, list[str]] = defaultdict(list)
-    for node, summary in nodes.items():
-        for address in set(summary.silent) - heard:
-            asking[address].append(node)
-    for node, summary in nodes.items():
-        for address in filter(asking.__contains__, summary.announced):
-            yield node, NOT_HEARD.finding(
-                f"the node announces the floating IP, but no answer reaches {first_names(asking[address])}", [address])
+    for node, address, asking in unheard(nodes):
+        yield node, NOT_HEARD.finding(
+            f"the node announces the floating IP, but no answer reaches {first_names(asking)}", [address])
 
 
 CHECK = AcrossCheck("announcements", _run)

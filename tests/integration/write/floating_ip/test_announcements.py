@@ -8,6 +8,7 @@ from __future__ import annotations
 import socket
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.giving_way import GivingWay
 from ansible_collections.metal.nodenet.plugins.module_utils.announcements.plan import (
     AnnouncementPlan,
     missing_announcements,
@@ -18,7 +19,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import GivingWay
 from support.harness.waiting import wait_until
 from support.packets.segment import segment
 

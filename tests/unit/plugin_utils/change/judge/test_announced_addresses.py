@@ -8,12 +8,12 @@ from __future__ import annotations
 from datetime import datetime, timezone
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.announcements.link_answer import LinkAnswer
-from ansible_collections.metal.nodenet.plugins.module_utils.own_table.mapping_keys import MappingKeys
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.announcements import (
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.fleet_answers import (
     without_judged,
     without_later_hosts,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.announcements.link_answer import LinkAnswer
+from ansible_collections.metal.nodenet.plugins.module_utils.own_table.mapping_keys import MappingKeys
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.cause import Cause
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
