@@ -16,11 +16,11 @@ from ..agent.earlier_runs import last_configuration
 from ..cluster.inside import FoundInside
 from ..inside.detect import shown_by_host
 from ..node_state.from_kernel import KernelState
+from ..review import preview
 from ..review.outlook import outlook
 from ..runs.module_exit import exit_with
 from ..runs.module_run import validated_run
 from ..state_dir import DEFAULT_PATH, StateDir
-from . import preview
 from .node_offer import node_offer
 
 

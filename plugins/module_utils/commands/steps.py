@@ -42,6 +42,7 @@ from ..runs.missing_input import check_unmanaged, has_no_input, result_without_i
 from ..runs.module_exit import WARNINGS, exit_with, outcome_of
 from ..runs.module_run import ORIGINS, OpenResult, module_result, validated_run
 from ..runs.noted_runs import note_run, read_noted_runs
+from ..runs.pod_service_step import POD_SERVICE, pod_service_result
 from ..runs.rule_modules import definition_of, mode_after
 from ..runs.stored_parts import stored_parts
 from ..runtime_files import machine_identity
@@ -49,7 +50,6 @@ from ..state_dir import DEFAULT_PATH, StateDir
 from ..system.end_state import END_STATE
 from ..system.localnet import PlannedRun, planned_rules
 from ..system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
-from .pod_service_step import POD_SERVICE, pod_service_result
 
 _Step = Mapping[str, Any]
 _Result = dict[str, Any]

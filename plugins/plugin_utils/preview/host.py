@@ -14,12 +14,12 @@ from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
-from ...module_utils.commands.preview import PreviewRequest, preview
 from ...module_utils.kube_proxy.detect.cluster import node_addresses
 from ...module_utils.netfilter.errors import NetfilterError
 from ...module_utils.node_state.state import NodeState
 from ...module_utils.node_state.without_rules import state_without_rules
 from ...module_utils.reconcile.result import CAUSES
+from ...module_utils.review.preview import PreviewRequest, preview
 from ...module_utils.runs.arguments import ARGUMENTS
 from ...module_utils.trace.compare.effects import LOSSES, Effect
 from ..change.judge.gate import BY_CAUSE, Gate

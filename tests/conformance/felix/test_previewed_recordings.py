@@ -15,7 +15,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import CALICO_KINDS, WORKLOAD_KINDS, markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview import PreviewRequest, preview_this_node
+from ansible_collections.metal.nodenet.plugins.module_utils.review.preview import PreviewRequest, preview_this_node
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips
 from conformance.felix import test_nftables_recordings as nftables
 from conformance.felix import test_recordings as iptables

@@ -13,7 +13,7 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleError
 
-from ....module_utils.commands.pod_service_step import POD_SERVICE
+from ....module_utils.runs.pod_service_step import POD_SERVICE
 from ....module_utils.system.end_state import ABSENT, PRESENT, HostItem, ItemKind, end_state_in, presence
 from ....module_utils.system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
 from ....module_utils.system.prepare_options import BR_NETFILTER, MISSING, PrepareOptions, state_after_packages

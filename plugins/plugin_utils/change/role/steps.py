@@ -12,8 +12,8 @@ from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, read_blanks
-from ....module_utils.commands.pod_service_step import POD_SERVICE
 from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE, INGRESS_MODULE, OWN_LISTS, PREFIXES
+from ....module_utils.runs.pod_service_step import POD_SERVICE
 from ....module_utils.runs.rule_modules import mode_after
 from ....module_utils.state_dir import DEFAULT_PATH
 from ....module_utils.system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES

@@ -11,11 +11,11 @@ import re
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import PROXY_KINDS, markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.preview import PreviewRequest, preview
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import render_desired
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.review.preview import PreviewRequest, preview
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.scope import difference, narrowed
 from support.samples.builders import endpoint_slice, render, service
 

@@ -40,10 +40,10 @@ from ..reconcile.result import CAUSES, RunResult
 from ..reconcile.run import run_plan
 from ..reconcile.traffic import ALL_DESTINATIONS, EMPTY_POOLS, HAS_PROPOSED_PODS, traffic_on
 from ..reconcile.whole_run import JointChange
-from ..review.outlook import outlook_of
 from ..state_dir import StateDir
 from ..trace.compare.traffic import foreign_source_warnings
 from ..trace.model.limits import MOST_DESTINATIONS
+from .outlook import outlook_of
 
 _MASQUERADE = "calico_masq"
 _OWN_ENTRIES = "its variables list the entries, so the manifests do not change its rules"

@@ -11,10 +11,10 @@ from typing import Any
 from ..agent.own_entries import needs_service
 from ..agent.pod_service import follow_pods_if_needed, stays_missing
 from ..netfilter.nftables.own_table import PREFIXES
-from ..runs.module_exit import WARNINGS
 from ..runtime_files import POD_UNIT
 from ..system.changes import SystemChanges
 from ..system.system_change import UNIT
+from .module_exit import WARNINGS
 
 POD_SERVICE = "pod_service"
 _Step = Mapping[str, Any]
