@@ -12,11 +12,9 @@ from functools import partial
 
 from ..cluster.input import cluster_objects
 from ..cluster.versions import older_warning
-from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import describe
-from ..netfilter.nftables.own_table import INGRESS_MODULE, PREFIXES
-from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
+from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..reconcile.context import RunContext, WriteNeeded
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, PlanCheck
@@ -26,14 +24,15 @@ from ..reconcile.owner import Owner, owner_of, processes_of
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions, RunOptions
-from ..state_dir import PENDING, StateDir
+from ..state_dir import StateDir
 from ..stored.format import StateError
 from . import last_applied
+from .checked_edits import CheckedEdits
 from .commit_confirm import guard, runs, writes
 from .commit_confirm.confirm import finish_confirmation
 from .contradictions import check_left_out_families
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
-from .entry_records import read_record, record_entries
+from .entry_records import record_entries
 from .followed_input import (
     FollowedInput,
     followed_input,
@@ -43,15 +42,14 @@ from .followed_input import (
     with_stored_cluster,
 )
 from .healing.place_recorder import PlaceRecorder
-from .installed_agent import check_agent, reads_current_formats
+from .installed_agent import check_agent
 from .last_applied import Configuration, Params
-from .last_input import last_objects, left_nodes, objects_of, other_readable_params, record_input, recorded_params
+from .last_input import objects_of, other_readable_params, record_input
 from .last_versions import last_stamp, older_on_node, record_stamp, source_of_entries
 from .lock import end_quiet, keep_only, locked
 from .look_hashes import with_hashes
 from .lost_values import BlankJudge
 from .opened_filter import is_opened, note_closed
-from .option_changes import configured_changes, given_changes, option_changes, with_observed
 from .pod_entries import (
     POD_MODULES,
     between_pod_updates,
@@ -64,7 +62,7 @@ from .pod_entries import (
     write_unstored,
 )
 from .result_cache import ResultCache, is_cacheable
-from .taken_over import has_other_objects, options_before
+from .taken_over import has_other_objects, note_handover, options_before
 from .unread_objects import differs_only_in_unread_objects
 
 
@@ -190,9 +188,12 @@ class _Session:
         return result._replace(remembered=self._remembered) if options.remember or self._remembered else result
 
     def _of_check(self, result: RunResult) -> RunResult:
-        if self._options.state == "present":
-            return self._with_left_nodes(self._with_option_changes(result))
-        return result._replace(removes_all=self._task.exclusive and (result.changed or not result.left_to))
+        if self._options.state != "present":
+            return result._replace(removes_all=self._task.exclusive and (result.changed or not result.left_to))
+        edits = CheckedEdits(self._module, self._task, self._detection, self._stored, self._configuration)
+        result = edits.with_option_changes(result, self._context)
+        # The follower has its own Nodes.
+        return edits.with_left_nodes(result) if self._followed_objects is None else result
 
     def _owner(self) -> Owner:
         return owner_of(processes_of(self._module.name, self._context.node), self._options.takeover, self._state_dir)
@@ -297,7 +298,7 @@ class _Session:
         if self._options.remember or is_watched(self._configuration):
             check_agent(self._state_dir)
         if self._is_guarded:
-            _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
+            writes.check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
         writes.begin_write(self._state_dir, self._options.guard, writes.ModuleWrite(
             self._module.name, kind, not self._in_force.has_same_options(self._configuration), self._options.takeover,
             self._params.beside_felix))
@@ -307,29 +308,6 @@ class _Session:
         if self._module.review and self._params.review and self._followed_objects is None:
             return result._replace(review=self._module.review(self._detection, self._context, result.plans))
         return result
-
-    def _with_option_changes(self, result: RunResult) -> RunResult:
-        # Runs that store no configuration may have changed the rules since the last one was stored.
-        replaced = self._stored if self._options.remember else Configuration(self._module.name, None)
-        observed = self._module.observed_changes(self._params, self._context.node, result.plans)
-        if any(result.plans):
-            recorded = recorded_params(self._module.name)
-            result = result._replace(
-                has_same_objects=last_objects(self._task, recorded, self._stored) == objects_of(self._task))
-            if replaced.params is None and self._task.exclusive:
-                last = EarlierRuns(record=read_record(self._module.name)).last_settings
-                known = {**configured_changes(last, self._detection.detected or {}),
-                         **given_changes(recorded, self._task, self._configuration)}
-                observed = with_observed(known, observed)
-        changes = option_changes(replaced, self._configuration, observed, self._detection.detected or {})
-        return result._replace(option_changes=changes or None)
-
-    def _with_left_nodes(self, result: RunResult) -> RunResult:
-        # The follower has its own Nodes.
-        if not self._module.has_services or self._followed_objects is not None:
-            return result
-        own = {self._params.node_name, *(self._params.node_candidates or ())}
-        return result._replace(left_nodes={name: name in own for name in left_nodes(self._task, self._stored)})
 
     def _compare_versions(self, result: RunResult) -> None:
         """Look for older objects in a run that changes rules, before it replaces the records of the last run."""
@@ -363,7 +341,7 @@ class _Session:
             if self._places and result.plans:
                 self._places.note_run(self._state_dir, self._module.name, result.plans[0], options)
             if self._options_before is not None:
-                self._note_handover(self._options_before)
+                note_handover(self._state_dir, self._module.name, self._options_before)
 
     def _close_opened_filter(self) -> None:
         """End what the agent's command ``open-filter`` has begun. That is a change, even if no rule differs."""
@@ -373,17 +351,6 @@ class _Session:
         if not self._options.check_mode:
             self._before_write(runs.RULES)
             note_closed(self._state_dir, self._is_guarded)
-
-    def _note_handover(self, old: Params) -> None:
-        """Tell the guard which options the rules had, so that a rollback need not restore old endpoints."""
-        armed = guard.read_armed(self._state_dir)
-        new = last_applied.read(self._state_dir, PENDING, self._module.name)
-        if armed is None or new is None or new.params is None:
-            return
-        # This loads the code of all modules.
-        from .commit_confirm.snapshot import note_taken_over
-
-        note_taken_over(self._state_dir, new._replace(params={**new.params, **old}), guard.SNAPSHOT)
 
     def _record(self) -> None:
         """Record what later runs need to know of a run whose desired state the node now has."""
@@ -424,25 +391,3 @@ class _Session:
             self._before_write(runs.OBJECTS if self._stored.has_same_options(configuration) else kind)
             last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
         return True
-
-
-def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],
-                               found: Detection[ModuleOptions], context: RunContext) -> None:
-    """Raise ``StateError`` if the guard could not undo this run."""
-    armed = guard.read_armed(state_dir)
-    if armed is None:
-        return
-    # A snapshot has each of these under its name.
-    tables = [OWN_TABLE] if module.name in PREFIXES and OWN_TABLE in context.node.table_names() else []
-    if module.absent_part and (found.table or CALICO_TABLE in context.node.table_names()):
-        tables.append(CALICO_TABLE)
-    snapshot = (state_dir.read_json(*guard.SNAPSHOT) or {}) if tables else {}
-    if not reads_current_formats(armed.agent):
-        problem = (f"the guard of run {armed.run_id} cannot roll back what this release writes, because an older "
-                   "release armed it, or its agent is damaged")
-    elif unread := [table for table in tables if not snapshot.get(table)]:
-        problem = (f"the guard of run {armed.run_id} cannot roll back the tables {unread[0]}, because nft could "
-                   "not read them")
-    else:
-        return
-    raise StateError(f"guard: {problem}. Confirm that run or roll it back, then arm a new guard.")

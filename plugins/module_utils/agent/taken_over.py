@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds out with which options and objects kube-proxy has written the rules of a followed node."""
+"""Finds out with which options and objects kube-proxy has written the rules of a followed node.
+
+The guard of a handover to the follower gets these options.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ from ..reconcile.definition import Detection, ModuleDefinition
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions
-from .last_applied import Configuration
+from ..state_dir import PENDING, StateDir
+from . import last_applied
+from .commit_confirm import guard
+from .last_applied import Configuration, Params
 from .option_changes import earlier_values
 
 
@@ -85,3 +91,15 @@ def _plan(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, detect
     check = RunContext(params, module.tables, context.node)
     check.with_traffic = False
     return run(check, partial(module.build, params, detection.objects, check)), check
+
+
+def note_handover(state_dir: StateDir, module: str, old: Params) -> None:
+    """Tell the guard which options the rules had, so that a rollback need not restore old endpoints."""
+    armed = guard.read_armed(state_dir)
+    new = last_applied.read(state_dir, PENDING, module)
+    if armed is None or new is None or new.params is None:
+        return
+    # This loads the code of all modules.
+    from .commit_confirm.snapshot import note_taken_over
+
+    note_taken_over(state_dir, new._replace(params={**new.params, **old}), guard.SNAPSHOT)

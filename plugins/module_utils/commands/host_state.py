@@ -16,8 +16,8 @@ from ..state_dir import read_text
 from ..sysctl_files import path_of, saved_value
 from ..system.changes import file_value
 from ..system.end_state import ABSENT, ItemKind, presence
+from ..system.kernel_modules import br_netfilter_state, tool_state
 from ..system.units import state_at_boot, state_now
-from .prepare_node import br_netfilter_state, tool_state
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..agent.commit_confirm.trial_phase import repeat, try_for_controller
 from ..code_archive import MAY_STAY
-from ..expectations.results import as_json, from_json, module_with_objects
+from ..expectations.results import as_json, from_json
 from ..expectations.trials.records import TrialPhase, TrialSet
 from ..expectations.trials.sending import first_trials
 from ..netfilter.errors import NetfilterError
@@ -103,23 +103,6 @@ def _changed_pods(node: NodeState, write: Mapping[str, Any]) -> ChangedPods:
         # The write plans again, and reports the error.
         return ChangedPods(node, (), ())
     return ChangedPods(whole.node, whole.changes, write["sysctls"])
-
-
-def find_built_in(runs: Mapping[str, Mapping[str, Any]], request: Mapping[str, Any]) -> str:
-    """Return the ``TrialSet`` with the built-in connections of this node; an empty text if it can try none.
-
-    ``runs``: the options of each module. ``request``: ``node_names`` and ``pools``. Raises ``NetfilterError``.
-    """
-    from ..cluster.lenient import value_at
-    from ..expectations.layout import valid_networks
-    from ..expectations.trials.built_in import built_in_order
-    from ..node_state.from_kernel import KernelState
-    node, module = KernelState(read_only=True), module_with_objects(runs)
-    order = TrialSet(0, pools=request["pools"],
-                     pod_networks=valid_networks(value_at(runs[module], "detect_local", "cidrs")))
-    order = built_in_order(node, _objects(node, {"module": module, "options": runs[module]}), request["node_names"],
-                           order)
-    return as_json(order) if order.entries else ""
 
 
 def _objects(node: NodeState, expectations: Mapping[str, Any]) -> RunObjects:

@@ -12,6 +12,7 @@ from ..agent.own_entries import needs_service
 from ..agent.pod_service import follow_pods_if_needed, stays_missing
 from ..netfilter.nftables.own_table import PREFIXES
 from ..runtime_files import POD_UNIT
+from ..state_dir import DEFAULT_PATH
 from ..system.changes import SystemChanges
 from ..system.system_change import UNIT
 from .module_exit import WARNINGS
@@ -40,3 +41,15 @@ def _is_own_change(steps: Sequence[_Step], results: Mapping[str, Mapping[str, An
     if any(needs_service(step["options"]) for step in changing):
         return False
     return not changing or any(needs_service(step["options"]) for step in modules)
+
+
+def follow_pods(steps: Sequence[_Step], results: Mapping[str, dict[str, Any]]) -> None:
+    """Start the service for the entries that a real run has written, or has found in place."""
+    # That step has started the service, or leaves this to the write.
+    if results.get(POD_SERVICE, {}).get("changed"):
+        return
+    for step in (step for step in steps if step["module"] in PREFIXES and not step["options"].get("saves")):
+        if step["name"] in results and not results[step["name"]].get("failed"):
+            follow_pods_if_needed(step["options"].get("state_dir") or DEFAULT_PATH,
+                                  results[step["name"]].setdefault(WARNINGS, []).append)
+            return

@@ -17,19 +17,20 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
                    "filter/_api_access.py", "plugin_utils/common/bundles/contents.py",
                    "plugin_utils/common/bundles/layouts.py", "plugin_utils/diagnose/audit/expectations.py", *(
     f"module_utils/{path}.py" for path in (
-        "commands/cli", "commands/rule_modules", "commands/run_module", "commands/steps", "agent/healing/heal",
+        "commands/cli", "runs/rule_modules", "runs/module_run", "commands/steps", "agent/healing/heal",
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
-        "agent/follow/saved_objects", "agent/pod_unit", "commands/pod_service",
-        "trace/evaluate/rule_set", "agent/session", "commands/outlook", "agent/commit_confirm/rollback",
+        "agent/follow/saved_objects", "agent/pod_unit", "agent/pod_service",
+        "trace/evaluate/rule_set", "agent/session", "review/outlook", "agent/commit_confirm/rollback",
         "agent/taken_over", "reconcile/lockout", "reconcile/reconcile", "commands/trials", "agent/pod_entries",
-        "felix/iptables/jump_places", "agent/healing/places", "commands/service_writer",
+        "felix/iptables/jump_places", "agent/healing/places", "review/service_writer",
         "agent/healing/confirmed", "agent/healing/filter_commands",
         "agent/healing/confirmed_places", "commands/node_audit", "audit/comparison",
         "agent/commit_confirm/self_check", "agent/commit_confirm/trial_phase", "reconcile/iptables/route_localnet",
         "egress/module", "felix/floating_ips/module", "felix/floating_ips/entries", "agent/own_entries",
-        "agent/follow/follow", "commands/last_rules", "agent/older_runs", "ingress/module",
+        "agent/follow/follow", "agent/last_rules", "agent/older_runs", "ingress/module",
         "commands/node_agent", "commands/resident", "expectations/trials/sending", "cluster/fields",
-        "expectations/expectation", "agent/commit_confirm/guard", "agent/commit_confirm/unattended"))}
+        "expectations/expectation", "agent/commit_confirm/guard", "agent/commit_confirm/unattended",
+        "runs/steps", "review/step_effects"))}
 
 
 def test_imports_are_relative_and_rarely_in_functions():
@@ -59,7 +60,8 @@ def test_a_module_loads_no_comparison_of_traffic_and_no_reader_of_saved_nodes():
 
 def test_a_look_loads_no_client_of_the_api_and_no_traces_of_expectations():
     script = ("import sys\n"
-              "from ansible_collections.metal.nodenet.plugins.module_utils.commands import outlook, steps\n"
+              "from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps\n"
+              "from ansible_collections.metal.nodenet.plugins.module_utils.review import outlook\n"
               "print(*(name.rpartition('.module_utils.')[2] for name in sys.modules))")
     loaded = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout.split()
     assert "review.outlook" in loaded

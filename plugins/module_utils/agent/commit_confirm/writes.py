@@ -13,10 +13,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
+from ...felix.names import TABLE as CALICO_TABLE
+from ...netfilter.nftables.own_table import PREFIXES
+from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection, ModuleDefinition
 from ...reconcile.failure import ReconcileError
+from ...reconcile.states import ModuleOptions
 from ...runtime_files import read_runtime_file, write_runtime_file
 from ...state_dir import StateDir
 from ...stored.format import StateError
+from ..installed_agent import reads_current_formats
 from ..lock import Purpose, declare
 from . import guard, runs
 from .history import why_not_armed
@@ -32,6 +39,28 @@ class ModuleWrite(NamedTuple):
     is_edit: bool = True
     takeover: bool = False
     is_beside_felix: bool = False
+
+
+def check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],
+                              found: Detection[ModuleOptions], context: RunContext) -> None:
+    """Raise ``StateError`` if the guard could not undo this run."""
+    armed = guard.read_armed(state_dir)
+    if armed is None:
+        return
+    # A snapshot has each of these under its name.
+    tables = [OWN_TABLE] if module.name in PREFIXES and OWN_TABLE in context.node.table_names() else []
+    if module.absent_part and (found.table or CALICO_TABLE in context.node.table_names()):
+        tables.append(CALICO_TABLE)
+    snapshot = (state_dir.read_json(*guard.SNAPSHOT) or {}) if tables else {}
+    if not reads_current_formats(armed.agent):
+        problem = (f"the guard of run {armed.run_id} cannot roll back what this release writes, because an older "
+                   "release armed it, or its agent is damaged")
+    elif unread := [table for table in tables if not snapshot.get(table)]:
+        problem = (f"the guard of run {armed.run_id} cannot roll back the tables {unread[0]}, because nft could "
+                   "not read them")
+    else:
+        return
+    raise StateError(f"guard: {problem}. Confirm that run or roll it back, then arm a new guard.")
 
 
 def begin_write(state_dir: StateDir, run_id: str | None, write: ModuleWrite) -> None:
