@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache, partial
-from typing import Any
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any
 
 from ..cluster.lenient import mappings_among
 from ..cluster.node_addresses import added_addresses
@@ -25,12 +25,14 @@ from ..reconcile.detection import detect_options
 from ..reconcile.result import LEFT_OUT, RunResult
 from ..reconcile.run import run, run_plan
 from ..reconcile.states import ModuleOptions
-from ..reconcile.traffic import ADDED_ADDRESSES, LAST_EGRESS, LAST_RULES
 from ..state_dir import StateDir
 from ..trace.evaluate.rule_set import RuleSet
 from .earlier_runs import last_configuration, read_earlier_runs
 from .last_applied import Configuration
 from .last_input import other_readable_params, recorded_params
+
+if TYPE_CHECKING:
+    from ..node_state.last_run import LastRun
 
 #: Only these modules translate or reject what goes to the node's own addresses.
 _TAKING_PORTS = ("kube_nat_chains", "floating_ip")
@@ -39,14 +41,39 @@ _TAKING_PORTS = ("kube_nat_chains", "floating_ip")
 def offer_last_rules(definition: ModuleDefinition[ModuleOptions], task: ModuleOptions, node: NodeState,
                      is_step: bool = True) -> None:
     """Let the comparisons on a node ask for these rules if a process would lose a port, and for the egress entries."""
-    if definition.name == EGRESS_MODULE:
-        node.facts[LAST_EGRESS] = lru_cache(partial(_last_egress_entries, task, node))
-        if is_step:
-            node.facts[LEFT_OUT] = {}
-    if definition.name in _TAKING_PORTS and node.is_live:
-        node.facts.setdefault(LAST_RULES, {})[definition.name] = lru_cache(partial(_last_rules, definition, task))
-        if not definition.has_services:
-            node.facts[ADDED_ADDRESSES] = lru_cache(partial(_added_addresses, definition.name, task, node))
+    last_run: LastRun[RuleSet] = _StoredRun(definition, task, node)
+    node.last_runs[definition.name] = last_run
+    if definition.name == EGRESS_MODULE and is_step:
+        node.facts[LEFT_OUT] = {}
+
+
+class _StoredRun:
+    """Implements :class:`LastRun` with the state directory of the present task."""
+
+    def __init__(self, definition: ModuleDefinition[ModuleOptions], task: ModuleOptions, node: NodeState) -> None:
+        self._definition, self._task, self._node = definition, task, node
+        self._takes_ports = definition.name in _TAKING_PORTS and node.is_live
+
+    def rules(self) -> list[RuleSet]:
+        return self._rules
+
+    def added_addresses(self) -> Mapping[str, bool]:
+        return self._added
+
+    def egress_entries(self) -> Mapping[str, str]:
+        return self._egress
+
+    @cached_property
+    def _rules(self) -> list[RuleSet]:
+        return _last_rules(self._definition, self._task) if self._takes_ports else []
+
+    @cached_property
+    def _added(self) -> Mapping[str, bool]:
+        return _added_addresses(self._definition.name, self._task, self._node) if self._takes_ports else {}
+
+    @cached_property
+    def _egress(self) -> Mapping[str, str]:
+        return _last_egress_entries(self._task, self._node)
 
 
 def last_params(module: str, state_dir: str) -> Mapping[str, Any]:

@@ -28,7 +28,7 @@ from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane
 from ..reconcile.result import LEFT_OUT
-from ..reconcile.traffic import LAST_EGRESS, LISTED_EGRESS
+from ..reconcile.traffic import LISTED_EGRESS
 from ..trace.model.ranges import intersect
 from ..trace.model.values import network_ranges
 from .entries import EgressEntry, addresses_by_name, read_entries
@@ -117,7 +117,8 @@ class _NodeEntries:
     def _refuse(self, entry: EgressEntry, family: str) -> None:
         """The node agent must still write the other entries. So must a role, unless this one is edited."""
         problem, facts = MissingAddressError(entry), self._node.facts
-        if LEFT_OUT in facts and addresses_by_name([entry], [family]).items() <= facts[LAST_EGRESS]().items():
+        if LEFT_OUT in facts and (addresses_by_name([entry], [family]).items()
+                                  <= self._node.last_runs[EGRESS_MODULE].egress_entries().items()):
             facts[LEFT_OUT][str(problem)] = None
         elif self._context.warn_instead_of_refusing() is None:
             raise problem

@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from ..netfilter.backend_names import AUTO, NFT
 from ..netfilter.errors import BackendError, NetfilterError
@@ -30,6 +30,9 @@ from .parts.ipvs import VIRTUAL_SERVERS
 from .parts.network import NETWORK
 from .parts.nft_tables import NFT_TABLES
 from .parts.sysctls import sysctl_part
+
+if TYPE_CHECKING:
+    from .last_run import LastRun
 
 _Value = TypeVar("_Value")
 
@@ -52,6 +55,8 @@ class NodeState:
         self.created_at = time.time()
         #: The small parts that are known so far, by key, as values that JSON can hold.
         self.facts: dict[str, Any] = {}
+        #: By module, for those that a task or a step runs on this state. A capture has none.
+        self.last_runs: dict[str, LastRun[Any]] = {}
         #: How parts were read, where that is unusual.
         self.notes: list[str] = []
         #: What was skipped in saved files.

@@ -102,6 +102,7 @@ class PlannedState(AfterPlans, CheckModeState):
         state = copy.copy(self)
         state._parts, state._locks = dict(self._parts), dict(self._locks)
         state.facts = {key: copy.copy(value) for key, value in self.facts.items()}
+        state.last_runs = dict(self.last_runs)
         return state
 
     def has_listed(self, family: str, name: str) -> bool:

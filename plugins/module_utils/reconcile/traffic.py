@@ -14,6 +14,7 @@ from functools import partial
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import working_paths
 from ..netfilter.nftables.model import NftChain, NftTable
+from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
@@ -35,16 +36,10 @@ ALL_DESTINATIONS = sys.maxsize
 EMPTY_POOLS = "empty pools"
 #: The fact of a node state which says that floating IPs come from proposed Pods, which have no routes yet.
 HAS_PROPOSED_PODS = "has proposed pods"
-#: The fact of a node state that has ``RulesChange.last_rules`` by module.
-LAST_RULES = "last rules"
 #: The fact of a node state that has the addresses of ``Surroundings.released``.
 RELEASED = "released floating IPs"
-#: The fact of a node state that has a function for ``Surroundings.added``. It says of each whether it is ``expected``.
-ADDED_ADDRESSES = "added addresses"
 #: The fact of a node state that has the address of each egress entry of the run, by its name.
 LISTED_EGRESS = "egress entries"
-#: That of a function which returns the same for the last run.
-LAST_EGRESS = "last egress entries"
 #: How many changes an error message names.
 _MAX_TEXTS = 3
 #: The time limit for reading the tracked connections.
@@ -70,16 +65,17 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
     """Return a change with what the node knows about the hosts and pools around it."""
     family = change.before.family
     empty_pools = known_pods(family, node.facts.get(EMPTY_POOLS, ())).pods
-    added = node.facts.get(ADDED_ADDRESSES, dict)()
+    of_floating_ips, of_egress = node.last_runs.get(FLOATING_IP_MODULE), node.last_runs.get(EGRESS_MODULE)
+    added = of_floating_ips.added_addresses() if of_floating_ips else {}
     change = change._replace(surroundings=Surroundings.of(node.read(NETWORK), family)._replace(
         empty_pools=empty_pools, listeners=node.read(NODE_LISTENERS), added=known_pods(family, added).pods,
         expected=known_pods(family, filter(added.get, added)).pods,
         released=known_pods(family, node.facts.get(RELEASED, ())).pods))
-    change = change._replace(last_rules=tuple(node.facts.get(LAST_RULES, {}).values()),
+    change = change._replace(last_rules=tuple(run.rules for run in node.last_runs.values()),
                              other_tables=partial(other_tables, node, change.after),
                              tracked_hosts=partial(tracked_hosts, change.before) if node.is_live else None,
                              egress_entries=node.facts.get(LISTED_EGRESS),
-                             last_egress_entries=node.facts.get(LAST_EGRESS))
+                             last_egress_entries=of_egress.egress_entries if of_egress else None)
     if changes_choices(change):
         change = _with_other_masquerading(change, node)
     if node.facts.get(HAS_PROPOSED_PODS):

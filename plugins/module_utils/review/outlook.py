@@ -21,14 +21,14 @@ from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
 from ..netfilter.kernel.native_text import table_text
 from ..netfilter.nftables.model import NftTable
-from ..netfilter.nftables.own_table import EGRESS
+from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, POOLS, OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
-from ..reconcile.traffic import ALL_DESTINATIONS, LAST_EGRESS, LISTED_EGRESS, RELEASED, with_surroundings
+from ..reconcile.traffic import ALL_DESTINATIONS, LISTED_EGRESS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..runs.module_run import validated_run
 from ..trace.compare.chosen_sources import SourceChoices
@@ -63,7 +63,8 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     changing = [run for run in runs if not edits or run[0].name in edits]
     planned = plan_in_order(whole, runs, [definition.name for definition, _params in changing])
     is_joint = compares_all or len(planned) > 1
-    result = outlook_of(whole, whole.node, None, whole.node.facts.get(LAST_EGRESS, dict)())
+    of_egress = whole.node.last_runs.get(EGRESS_MODULE)
+    result = outlook_of(whole, whole.node, None, of_egress.egress_entries() if of_egress else {})
     if changes := _compared_changes(whole, planned, is_joint, bool(edits)):
         _add_effects(result, whole, changes, changing, compares_all, is_joint, edits, None if is_joint else own_rows)
     entries: dict[str, Any] = {}

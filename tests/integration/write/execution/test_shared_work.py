@@ -19,10 +19,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.pods.local import LOCAL_PODS, read_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.review import causes
+from ansible_collections.metal.nodenet.plugins.module_utils.review import causes, outlook
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from support.harness.fleet import cluster
 from support.harness.node import node
+from support.samples.builders import service
 
 POOL = {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
 OUTLOOK = {"compares_all": True, "expectations": None, "is_pinned": False, "effects": None}
@@ -40,6 +41,26 @@ def test_a_look_lists_the_rules_once(nft_agent, shims):
     result = run_steps(nft_agent, options, True, shims.environment, outlook=OUTLOOK)
     assert result["outlook"]["traffic"]
     assert Counter(shims.log("calls")) == {"save --version": 1, "save ": 1}
+
+
+def test_the_facts_that_the_modules_share_are_only_data(nft_agent, monkeypatch, tmp_path):
+    outlook_of = outlook.outlook_of
+
+    def recorded(whole, state, *arguments):
+        (tmp_path / "facts").write_text(json.dumps([sorted(state.last_runs), state.facts]))
+        return outlook_of(whole, state, *arguments)
+
+    monkeypatch.setattr(outlook, "outlook_of", recorded)
+    options = {"kube_nat_chains": {"services": [service()]}, "calico_masq": POOL,
+               "floating_ip": {"mappings": [{"external": "198.51.100.10", "internal": "10.244.1.5"}]},
+               "service_loop_block": {"cidrs": ["10.96.0.0/12"]},
+               "egress_nat": {"entries": [{"from": "10.244.1.0/24", "to": ["198.51.100.128/25"], "address": "keep"}],
+                              "pod_networks": ["10.244.0.0/16"]}}
+    result = run_steps(nft_agent, options, True, outlook={**OUTLOOK, "compares_all": False})
+    assert result["outlook"], [step.get("msg") for step in result["step_results"].values()]
+    modules, facts = json.loads((tmp_path / "facts").read_text())
+    assert modules == sorted(options)
+    assert NETWORK.key in facts
 
 
 @pytest.mark.slow
