@@ -58,6 +58,11 @@ def same_rule(one: str, other: str, with_comment: bool = False) -> bool:
     return _with_plain_values(normalize(one)) == _with_plain_values(normalize(other))
 
 
+def meaning_with_comment(rule: str) -> tuple[str, ...]:
+    """Return a value that is equal for all spellings of a rule with its comment."""
+    return _with_plain_values(normalize(rule)), *_COMMENT.findall(rule)
+
+
 def plain_rules(rules: Sequence[str]) -> list[str]:
     """Return texts that are equal for all rules that :func:`same_rule` takes to be the same."""
     # One search in all rules is faster than a search in each.

@@ -12,11 +12,11 @@ from itertools import groupby
 from typing import NamedTuple
 
 from ..diff_entry import DiffEntry, Section, changed_names
-from ..rule_ids import without_ids_of_kept
+from ..rule_ids import with_equal_kept_rules
 from .listing import element_text
 from .model import DORMANT, NftChain, NftSet
-from .plan import TablePlan
-from .spelling import with_zero_counters
+from .plan import ChainChange, TablePlan
+from .spelling import meaning_with_comment, with_zero_counters
 
 #: Returns what the name of a chain or the text of an element belongs to, such as a service; empty if unknown.
 OwnerOf = Callable[[str], str]
@@ -63,8 +63,16 @@ def owned_changes(plan: TablePlan, owner_of: OwnerOf) -> Iterator[OwnedChange]:
         for owner, (removed, added) in found.items():
             yield OwnedChange(owner, kind, one.name, removed, added)
     for chain in plan.chains:
-        old, new = (side.rules if side and chain.is_excerpt else _lines(side) for side in (chain.before, chain.after))
-        yield OwnedChange(owner_of(chain.name) or chain.name, "chain", chain.name, *without_ids_of_kept(old, new))
+        yield OwnedChange(owner_of(chain.name) or chain.name, "chain", chain.name, *_chain_lines(chain))
+
+
+def _chain_lines(chain: ChainChange) -> tuple[Sequence[str], Sequence[str]]:
+    """Return the lines of a chain before and after its change. A declaration that stays is the listed one."""
+    before, after = chain.before, chain.after
+    if before and after and not chain.is_replaced:
+        after = after._replace(declaration=before.declaration)
+    old, new = (side.rules if side and chain.is_excerpt else _lines(side) for side in (before, after))
+    return with_equal_kept_rules(old, new, meaning_with_comment)
 
 
 def _flags(plan: TablePlan) -> list[list[str]]:
@@ -110,7 +118,8 @@ def count_table_changes(plans: Iterable[TablePlan]) -> dict[str, dict[str, int]]
     for plan in plans:
         for chain in plan.chains:
             counts["chains"]["added" if chain.before is None else "removed" if chain.after is None else "changed"] += 1
-            old, new = without_ids_of_kept(*(side.rules if side else () for side in (chain.before, chain.after)))
+            old, new = (side.rules if side else () for side in (chain.before, chain.after))
+            old, new = with_equal_kept_rules(old, new, meaning_with_comment)
             _count(counts["rules"], set(old), set(new))
         for one in plan.sets:
             changed = len(one.removed.keys() & one.added.keys())

@@ -10,10 +10,12 @@ with foreign rules, are shown with the changed rules only.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 
 from ..diff_entry import DiffEntry, Section, changed_names
-from ..rule_ids import without_ids_of_kept
+from ..rule_ids import with_equal_kept_rules
 from ..rules.compare import changed_rules
+from ..rules.meaning import meaning_or_text
 from ..rules.save_format import append_line
 from .sets import SetChange
 from .tables import ChainWrite, FamilyPlan, ForeignChainEdit, TablePlan
@@ -39,7 +41,7 @@ def rule_diffs(plan: FamilyPlan, titles: Mapping[str, str] | None = None, label:
             diffs.append(_summary(name, lines, limit, f"{new} chains added, {len(table.writes) - new} changed, "
                                                       f"{len(table.removals)} removed"))
             continue
-        sections = sorted(_sections(table, titles or {}), key=lambda section: section.name)
+        sections = sorted(_sections(table, titles or {}, plan.family), key=lambda section: section.name)
         diffs.append(DiffEntry(name, sections, changed_names(sections)))
     return diffs
 
@@ -80,18 +82,18 @@ def _summary(name: str, lines: int, limit: int, text: str) -> DiffEntry:
     return DiffEntry(name, note=f"{text} (not shown: {lines} lines are more than diff_limit, {limit})")
 
 
-def _sections(table: TablePlan, titles: Mapping[str, str]) -> Iterator[Section]:
+def _sections(table: TablePlan, titles: Mapping[str, str], family: str) -> Iterator[Section]:
     yield from map(_edit_section, table.edits)
-    yield from map(_write_section, table.writes)
+    yield from (_write_section(write, family) for write in table.writes)
     for name, rules in table.removals.items():
         yield Section(name, _with_declaration(name, rules), [], titles.get(name, ""))
 
 
-def _write_section(write: ChainWrite) -> Section:
+def _write_section(write: ChainWrite, family: str) -> Section:
     chain = write.chain
     if write.before is None:
         return Section(chain.name, [], _with_declaration(chain.name, chain.rules), chain.title)
-    before, after = without_ids_of_kept(write.before, chain.rules)
+    before, after = with_equal_kept_rules(write.before, chain.rules, partial(meaning_or_text, family=family))
     removed, added = ([], []) if chain.ordered else changed_rules(before, after)
     if removed or added:
         return Section(chain.name, _append_lines(chain.name, removed), _append_lines(chain.name, added), chain.title,

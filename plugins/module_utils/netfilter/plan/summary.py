@@ -8,9 +8,11 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 
-from ..rule_ids import without_ids_of_kept
+from ..rule_ids import with_equal_kept_rules
 from ..rules.compare import changed_rules
+from ..rules.meaning import meaning_or_text
 from .sets import SetChange
 from .tables import FamilyPlan, TablePlan
 
@@ -19,26 +21,26 @@ def count_changes(plans: Sequence[FamilyPlan]) -> dict[str, dict[str, int]]:
     """Count added, changed and removed chains and rules: ``{"chains": {"added": 2, …}, "rules": {…}}``."""
     chains = {"added": 0, "changed": 0, "removed": 0}
     rules = {"added": 0, "changed": 0, "removed": 0}
-    for table in [table for plan in plans for table in plan.tables]:
+    for family, table in [(plan.family, table) for plan in plans for table in plan.tables]:
         for write in table.writes:
             chains["added" if write.before is None else "changed"] += 1
-            _count_rules(rules, write.before or (), write.chain.rules)
+            _count_rules(rules, write.before or (), write.chain.rules, family)
         for removed in table.removals.values():
             chains["removed"] += 1
-            _count_rules(rules, removed, ())
+            _count_rules(rules, removed, (), family)
         for edit in table.edits:
             chains["changed"] += 1
-            _count_rules(rules, edit.before, edit.after)
+            _count_rules(rules, edit.before, edit.after, family)
     return {"chains": chains, "rules": rules}
 
 
-def _count_rules(total: dict[str, int], before: Sequence[str], after: Sequence[str]) -> None:
+def _count_rules(total: dict[str, int], before: Sequence[str], after: Sequence[str], family: str) -> None:
     # Fast path for the many new chains of a first run.
     if not before or not after:
         total["added"] += len(after)
         total["removed"] += len(before)
         return
-    before, after = without_ids_of_kept(before, after)
+    before, after = with_equal_kept_rules(before, after, partial(meaning_or_text, family=family))
     removed, added = changed_rules(before, after)
     moved = 1 if not removed and not added and list(before) != list(after) else 0
     replaced = min(len(removed), len(added))

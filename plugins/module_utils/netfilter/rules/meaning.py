@@ -85,12 +85,15 @@ def meanings(rule: str, family: str) -> tuple[Meaning, ...]:
 
 def same_rule(one: str, other: str, family: str) -> bool:
     """Return True if two rule texts mean the same. An invalid text equals only itself."""
-    if one == other:
-        return True
+    return one == other or meaning_or_text(one, family) == meaning_or_text(other, family)
+
+
+def meaning_or_text(rule: str, family: str) -> tuple[Meaning, ...] | str:
+    """Return a value that is equal for all spellings of a rule. For an invalid rule, that is its text."""
     try:
-        return meanings(one, family) == meanings(other, family)
+        return meanings(rule, family)
     except ValueError:
-        return False
+        return rule
 
 
 class _Parsed(NamedTuple):

@@ -8,10 +8,14 @@ from __future__ import annotations
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table, table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan, plan_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import BATCH, script, scripts
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set, duration
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import (
+    count_table_changes,
+    table_diff,
+)
 from support.harness.node import node
 
 _TEXT = '''table ip test {
@@ -144,3 +148,24 @@ def test_values_are_spelled_like_nft() -> None:
     assert address_set(["203.0.113.6", "203.0.113.5", "192.0.2.0/25", "192.0.2.0/24"]) == (
         "{ 192.0.2.0/24, 203.0.113.5-203.0.113.6 }")
     assert address_set(["fd00::/64", "fd00::1"]) == "{ fd00::/64 }"
+
+
+@pytest.mark.parametrize(("listed", "written"), [
+    ("ip daddr 10.244.0.0/16 return", "ip daddr { 10.244.0.0/16 } return"),
+    ("ip saddr != { 10.0.0.1, 10.0.0.2 } drop", "ip saddr != { 10.0.0.1-10.0.0.2 } drop"),
+    ("tcp dport 80 drop", "tcp dport { 80 } drop"),
+    ("meta l4proto 6 dnat to 10.0.0.1:80", "meta l4proto tcp dnat to 10.0.0.1:80"),
+    ("dnat ip to numgen random mod 1 map { 0 : 10.0.0.1 . 80 }",
+     "dnat ip addr . port to numgen random mod 1 map { 0 : 10.0.0.1 . 80 }"),
+    ("reject", "reject with icmp port-unreachable"),
+    ('iif "lo" return', 'iifname "lo" return'),
+    ("counter packets 7 bytes 420 drop", "counter drop"),
+    ('tcp dport 80 drop comment "cali:AAAAAAAAAAAAAAAA;"', 'tcp dport { 80 } drop comment "cali:BBBBBBBBBBBBBBBB;"')])
+def test_a_diff_has_no_line_that_differs_only_in_spelling(listed: str, written: str) -> None:
+    # Old kernels keep no comment of a chain.
+    before = NftTable({}, {"a": NftChain((), [listed, 'accept comment "old"'])})
+    after = NftTable({}, {"a": NftChain(['comment "a chain"'], ["notrack", written, 'accept comment "new"'])})
+    plan = plan_table(before, after, lambda _name: False)
+    old, new = map(set, table_diff(plan, "ipv4 test", lambda _text: "")[0].lines())
+    assert old ^ new == {"chain a: notrack", 'chain a: accept comment "old"', 'chain a: accept comment "new"'}
+    assert count_table_changes([plan])["rules"] == {"added": 1, "changed": 1, "removed": 0}

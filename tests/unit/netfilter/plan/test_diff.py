@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     IPV4,
@@ -15,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
     Table,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import count_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, plan_family
 from support.generators.random_states import our_name
 
@@ -89,3 +91,13 @@ def test_jumps_are_shown_with_their_positions_and_without_foreign_rules() -> Non
 def test_headers_contain_the_label() -> None:
     entry, = rule_diffs(plan({}, [Chain("OUR-A")]), label="ipv4 (legacy)")
     assert entry.header == "ipv4 (legacy) nat"
+
+
+@pytest.mark.parametrize("is_ordered", [True, False])
+def test_a_rule_that_is_only_spelled_differently_is_no_change(is_ordered: bool) -> None:
+    listed = "-d 10.0.0.1/32 -m conntrack --ctstate RELATED,ESTABLISHED -j RETURN"
+    written = "-m conntrack --ctstate ESTABLISHED,RELATED -d 10.0.0.1 -j RETURN"
+    arguments = {"OUR-A": [listed]}, [Chain("OUR-A", [written, "-j ACCEPT"], ordered=is_ordered)]
+    before, after = (set(side.splitlines()) for side in diff(*arguments))
+    assert before ^ after == {"-A OUR-A -j ACCEPT"}
+    assert count_changes([plan(*arguments)])["rules"] == {"added": 1, "changed": 0, "removed": 0}
