@@ -122,6 +122,14 @@ class SourceChoices:
                 for part in self.decided_by(position, connections)]
 
 
+def outside_of(rules: RulesChange) -> Ranges:
+    """Return the addresses that the rules which choose sources take for outside, both before and after a change."""
+    inside = (text for side in (rules.before, rules.after)
+              for module in (own_table.FLOATING_IP_MODULE, own_table.EGRESS_MODULE)
+              for texts in own_table.inner_addresses(own_table_in(side), module) for text in texts)
+    return subtract(ANY, union(map(address_range, inside)))
+
+
 def changes_choices(rules: RulesChange) -> bool:
     """Return whether the rules that choose sources differ."""
     before, after = ([*(list(own_table.rules_of(table, chain)) for chain in CHOOSING_CHAINS),

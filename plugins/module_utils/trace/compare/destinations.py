@@ -14,6 +14,7 @@ from ..model.packets import DESTINATION, Packets
 from ..model.ranges import ANY, Ranges, intersect, only, subtract, union
 from ..model.rules import ACCEPT, UNKNOWN
 from .address_names import AddressName, NameIndex, containing, describe_by_names
+from .chosen_sources import changes_choices, outside_of
 from .difference import TrafficChange
 from .frontends import cluster_ips, service_addresses
 from .open_ports import OpenPorts, has_open_port, open_ports_in
@@ -186,9 +187,22 @@ class Destinations:
                        destination_port=packets.destination_port), is_served, _blocks_or_unblocks(change))
         if key not in self._places:
             place = self._place(*key, FOR_KEYS)
-            readable = self._place(*key, self.wording) if only(packets.destination) is None else place
+            readable = self._readable_place(*key) if only(packets.destination) is None else place
             self._places[key] = place if readable == place else place._replace(readable=readable)
         return self._places[key]
+
+    @cached_property
+    def _outside(self) -> Ranges:
+        """What the outside is for egress entries and the key ``outgoing``; nothing unless their rules change."""
+        return outside_of(self._rules) if changes_choices(self._rules) else ()
+
+    def _readable_place(self, packets: Packets, is_served: bool, blocks_or_unblocks: bool) -> Place:
+        place, rules = self._place(packets, is_served, blocks_or_unblocks, self.wording), self._rules.before
+        addresses = subtract(packets.destination, rules.received)
+        if not self._outside or place.title or packets.destination_port != ANY or subtract(addresses, self._outside):
+            return place
+        outside = AddressName(self._outside, "the outside", optional=self.of_services)
+        return place._replace(text=describe_by_names(rules, addresses, [outside], self.wording) or place.text)
 
     def _place(self, packets: Packets, is_served: bool, blocks_or_unblocks: bool, wording: Wording) -> Place:
         is_of_range = self.are_service_addresses(packets.destination) and not is_served

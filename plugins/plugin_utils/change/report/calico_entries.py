@@ -24,6 +24,7 @@ from .change_warnings import lift_warnings, warnings_of
 from .containers import container_review
 from .effect_lines import effect_lines, source_of
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
+from .line_ends import join_names
 
 _LATE = ("a play removes it before its new node is checked. To move it without a loss, check all hosts in a first play "
          "with tasks_from: review")
@@ -96,14 +97,19 @@ def _addresses_by_host(entry: str, outlooks: Mapping[str, Outlook]) -> list[dict
 
 
 def _seen_sources(rows: Sequence[CausedChange], hosts: Sequence[str], names_pods: bool) -> Iterator[EffectLine]:
-    """Yield a line for each pair of an old and a new source."""
-    alike = defaultdict(list)
+    """Yield a line for each pair of an old and a new source. Pods with other destinations get a line of their own."""
+    by_change: dict[tuple[bool, str], dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
     for row in rows:
         old, new = (source_of(outcomes, "the pod's address") for outcomes in (row.change.before, row.change.after))
-        alike[row.change.is_loss, f"servers see {new} instead of {old}"].append(row)
-    for (is_loss, text), same in alike.items():
-        pods = f" for {first_of(dict.fromkeys(row.change.source for row in same))}" if names_pods else ""
-        yield _own_line(text + pods, same, hosts)._replace(is_loss=is_loss)
+        by_change[row.change.is_loss, f"servers see {new} instead of {old}"][row.change.source].append(row)
+    for (is_loss, text), by_pods in by_change.items():
+        by_servers: dict[str, list[str]] = defaultdict(list)
+        for pods, own in by_pods.items():
+            by_servers[join_names(row.change.destination for row in own)].append(pods)
+        for servers, senders in by_servers.items():
+            clients = f" from {first_of(senders)}" if names_pods or len(by_servers) > 1 else ""
+            same = [row for pods in senders for row in by_pods[pods]]
+            yield _own_line(f"{text} in connections{clients} to {servers}", same, hosts)._replace(is_loss=is_loss)
 
 
 def _addresses(by_host: Mapping[str, str], hosts: Sequence[str]) -> str:

@@ -82,7 +82,7 @@ def test_to_add_egress_entries_passes_and_to_remove_them_needs_their_names(tmp_p
         text, refused = summary(plan)
         assert not refused and effects(plan) == dict.fromkeys(names, "in_effect")
         assert f"+ egress entry billing/* (to {V4.outside}): {SOURCE}" in text
-        assert f"servers see {SOURCE} instead of the node's address" in text
+        assert f"servers see {SOURCE} instead of the node's address in connections to {V4.outside}" in text
         reviews.write(entries=[PARTNER, KEEP])
         plan = reviews.plan(entries=[])
         assert summary(plan)[1] == names
