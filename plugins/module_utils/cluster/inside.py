@@ -108,7 +108,7 @@ def unknown_pods_error(place: str, family: str, address: str = "", is_filter: bo
 def check_sources(place: str, sources: Sequence[str], inside: ClusterAddresses, context: RunContext) -> None:
     """Raise ``ValueError`` if the pods of an entry lie outside all known networks. The node agent only warns."""
     outside = [address for address in sources if not inside.has_pod(address)]
-    if not outside or context.only_compares:
+    if not outside or context.only_compares or context.repeats_last_run:
         return
     error = unknown_pods_error(place, "", outside[0])
     if warn := context.warn_instead_of_refusing():

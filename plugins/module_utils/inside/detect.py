@@ -69,6 +69,8 @@ def with_inside(module: str, detection: Detection[_Options], context: RunContext
     if not entries:
         return detection
     search = _Search(module, detection, context, FoundInside.from_kept(earlier.params), entries)
+    if context.repeats_last_run:
+        return replace(detection, params=replace(detection.params, inside=search.of_last_run()))
     found = search.for_audit() if context.only_compares else search.found
     inside = ClusterAddresses.of(detection.objects or (), detection.params.pod_networks, found)
     problem = next(filter(None, (_problem(entry, inside, search.pods) for entry in entries)), "")
@@ -141,6 +143,13 @@ class _Search:
     def _written(self) -> ClusterAddresses:
         return ClusterAddresses().joined(ClusterAddresses(*inner_addresses(self._node.own_table(family), self._module))
                                          for family in self._families)
+
+    def of_last_run(self) -> FoundInside:
+        """Return what the last run has found. If that was not kept, only its rules show it."""
+        if self._kept:
+            return self._kept
+        written = self._written()
+        return self.found._replace(audited=written) if any(written) else self.found
 
     def for_audit(self) -> FoundInside:
         """Return the answer with which an audit compares the rules. It often has other input than the write.

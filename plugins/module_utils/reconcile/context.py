@@ -69,6 +69,8 @@ class RunContext:
         self.with_repairs = True
         #: True in an audit, which need not have the input that the write had.
         self.only_compares = False
+        #: True if a review plans the last run again. That plan has what was inside the cluster then.
+        self.repeats_last_run = False
         #: Whether stale flows are also read before rules are written. Without that, the new rules are in force earlier,
         #: but a node whose flows cannot be read fails only afterwards.
         self.counts_flows_first = True

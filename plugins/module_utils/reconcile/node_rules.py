@@ -14,7 +14,7 @@ from ..netfilter.errors import BackendError, NetfilterError
 from ..netfilter.kernel.backend import merge_backends
 from ..netfilter.model import Tables
 from ..netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
-from ..netfilter.nftables.own_table import INGRESS_MODULE, part_of, without_filter
+from ..netfilter.nftables.own_table import INGRESS_MODULE, announced_drops, as_compared, part_of
 from ..netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..netfilter.nftables.spelling import without_counts
 from ..node_state.state import NodeState
@@ -36,7 +36,9 @@ def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ())
         tables, native = {}, {}
     own = nftables_tables(node, family, [OWN_TABLE])
     rules = RuleSet(family, {**tables, **own}, Addresses.of_node(node, family, addresses), node.find_set, native=native)
-    rules.filter = part_of(node.table(family, OWN_TABLE), INGRESS_MODULE) if own else None
+    if own:
+        table = node.table(family, OWN_TABLE)
+        rules.filter, rules.drops = part_of(table, INGRESS_MODULE), announced_drops(table)
     return rules
 
 
@@ -47,8 +49,23 @@ def nftables_tables(node: NodeState, family: str, names: Iterable[str]) -> dict[
         with suppress(NetfilterError):
             table = node.table(family, name) if name in node.table_names() else None
             if table:
-                tables[name] = for_trace(without_filter(table) if name == OWN_TABLE else table)
+                tables[name] = traced_table(name, table)
     return tables
+
+
+def with_own_table(rules: RuleSet, table: NftTable | None) -> RuleSet:
+    """Return rules with a planned state of the collection's own table. Their ``filter`` stays."""
+    planned = rules.with_tables({**rules.tables, OWN_TABLE: traced_table(OWN_TABLE, table or EMPTY_TABLE)})
+    planned.drops = announced_drops(table)
+    return planned
+
+
+def traced_table(name: str, table: NftTable) -> NftTable:
+    """Return a table as rule sets have it. A table that is read and a planned one must get the same form.
+
+    Otherwise a comparison would take each rule that only one form has for a change.
+    """
+    return for_trace(as_compared(table) if name == OWN_TABLE else table)
 
 
 def for_trace(table: NftTable) -> NftTable:

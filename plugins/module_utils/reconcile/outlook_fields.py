@@ -13,8 +13,9 @@ from ..trace.compare.traffic import TrafficEffects
 #: Stands for all hosts outside the cluster in ``FoundUse.sources``.
 THE_OUTSIDE = "the outside"
 #: The kinds of patches, in their order. ``UNRECORDED`` has all steps but the options, if the old objects are unknown.
-DRIFT, UNRECORDED, OBJECTS, STATE, OPTION, LISTS = PATCH_KINDS = (
-    "drift", "unrecorded", "objects", "state", "option", "lists")
+#: ``INSIDE`` has the nodes and the networks of pods that a run finds on the nodes, and not in the objects.
+DRIFT, UNRECORDED, INSIDE, OBJECTS, STATE, OPTION, LISTS = PATCH_KINDS = (
+    "drift", "unrecorded", "inside", "objects", "state", "option", "lists")
 #: The kinds of ``shown_entries``, and the value of a pool whose pods are masqueraded.
 FLOATING_IPS, POOLS, BLOCKED_RANGES, MASQUERADED = "floating_ips", "pools", "blocked_ranges", "masqueraded"
 #: The other kinds of an outlook. It has them only if they have entries.

@@ -25,12 +25,22 @@ from ..expectations.node_check import has_no_rules
 from ..kube_proxy.service_edits import NAME, service_edits, services_by_address
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
-from ..netfilter.nftables.egress_rules import rule_in, source_name_of
-from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
+from ..netfilter.nftables.egress_rules import source_name_of
+from ..netfilter.nftables.own_table import EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK, Network
 from ..pods.local import LOCAL_PODS
-from ..reconcile.outlook_fields import DRIFT, OPTION, POOLS, STATE, CausedPart, FoundCauses, FoundUse, PatchCause
+from ..reconcile.outlook_fields import (
+    DRIFT,
+    INSIDE,
+    OPTION,
+    POOLS,
+    STATE,
+    CausedPart,
+    FoundCauses,
+    FoundUse,
+    PatchCause,
+)
 from ..reconcile.result import ModuleEdits
 from ..reconcile.use import LostRow, find_use
 from ..reconcile.whole_run import WholeRun
@@ -46,10 +56,10 @@ from ..trace.model.values import network_ranges
 from .joint_plans import ModuleRun, entries_in, plans_on
 from .patches import WITH_OBJECTS, ModuleHistory, Patch, cached_sha256, in_order
 from .service_losses import service_losses
+from .stray_rules import stray_rules
 
 #: After so many seconds, no effect gets a cause.
 _TIME_LIMIT = 30
-_MOST_STRAY_RULES = 100
 #: A listed row with the result of ``describe_row``.
 DescribedRow = tuple[Row, RowContent, dict[str, Any]]
 
@@ -145,7 +155,8 @@ class _Search:
         again = self._whole.without_plans()
         first = [change.before for change in again.changes]
         planned = list(self._plan(again, patches))
-        self.result["stray_rules"] = _stray_rules(first, planned)
+        repairs = [step for step in planned if step.patches[-1].kind == DRIFT]
+        self.result["stray_rules"] = stray_rules(first, [repairs[-1].rules, planned[-1].rules]) if repairs else []
         self.result["edited_entries"] = [[patch.run[0].name, entry] for step in planned for patch in step.patches
                                          if patch.kind in WITH_OBJECTS for entry in step.entries.all]
         only_patch = planned[0].patches[0] if sum(len(step.patches) for step in planned) == 1 else None
@@ -242,10 +253,10 @@ class _Search:
         egress = list(filter(source_name_of, change.get("entries", ())))
         if _may_lose_pods(patch):
             return [entry for entry in egress if entry in content.comparison.judge.sources.before.entries]
+        if patch.run[0].name == EGRESS_MODULE and patch.kind in (INSIDE, *WITH_OBJECTS):
+            return egress
         if patch.kind not in WITH_OBJECTS:
             return []
-        if patch.run[0].name == EGRESS_MODULE:
-            return egress
         if patch.run[0].has_services:
             destinations = union(part.who.packets.destination for part in content.changes)
             return sorted({name for address, name in self._addresses if _overlaps(address, destinations, row.family)})
@@ -298,22 +309,3 @@ def _changed_entries(before: Sequence[RuleSet], after: Sequence[RuleSet]) -> _En
     old, new = entries_in(before), entries_in(after)
     return _Entries({entry for kind in {*old, *new}
                      for entry, _value in old.get(kind, {}).items() ^ new.get(kind, {}).items()})
-
-
-def _stray_rules(first: Sequence[RuleSet], planned: Sequence[_PlannedPatch]) -> list[list[str]]:
-    """Return chain and text of the node's rules that neither the last run nor this one has."""
-    repairs = [step for step in planned if step.patches[-1].kind == DRIFT]
-    if not repairs:
-        return []
-    known = {*_all_rules(repairs[-1].rules), *_all_rules(planned[-1].rules)}
-    stray = [list(pair) for pair in _all_rules(first) if pair not in known and not _comes_with_pods(*pair)]
-    return stray[:_MOST_STRAY_RULES]
-
-
-def _comes_with_pods(chain: str, rule: str) -> bool:
-    return chain == EGRESS and (rule.endswith(" return") or rule_in(rule) is not None)
-
-
-def _all_rules(families: Sequence[RuleSet]) -> Iterator[tuple[str, str]]:
-    return ((chain, rule) for rules in families for model in rules.models.values()
-            for chain, texts in model.chains.items() for rule in texts)

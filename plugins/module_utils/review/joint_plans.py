@@ -33,6 +33,8 @@ from ..trace.evaluate.rule_set import RuleSet
 
 #: A module with its validated parameters.
 ModuleRun = tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]
+#: A further key of these parameters: see ``RunContext.repeats_last_run``.
+REPEATS_LAST_RUN = "repeats_last_run"
 
 
 def begin_whole_run(runs: Sequence[ModuleRun]) -> WholeRun:
@@ -82,7 +84,7 @@ def plans_on(whole: WholeRun, definition: ModuleDefinition[ModuleOptions],
     """Return the plans of a module for the result of the earlier ones, and the context of that run."""
     options = definition.options.from_params(with_one_file(params), True)
     context = RunContext(options, definition.tables, whole.node)
-    context.with_traffic = False
+    context.with_traffic, context.repeats_last_run = False, REPEATS_LAST_RUN in params
     offer_last_rules(definition, options, whole.node)
     session = run_entry_session if "exclusive" in options.table() else run_session
     # A result for a state that the node does not have must not be cached. The module's own run checks the input.

@@ -6,6 +6,9 @@
     rules on the node -drift-> last run -cluster-> old options, present objects -edit-> new options, present objects
 
 Each step has a patch for each module. The edit has one for each option, and then one for the lists of each module.
+
+The last run must be planned with all its input, or a change of that input would look like drift. That includes the
+nodes and the networks of pods that it has found. The cluster's step therefore begins with the present ones.
 """
 
 from __future__ import annotations
@@ -19,9 +22,11 @@ from ..agent.last_applied import cluster_options, is_exported, with_present_obje
 from ..agent.last_input import last_objects, objects_of, recorded_params
 from ..agent.option_changes import earlier_values
 from ..cluster.input import with_one_file
-from ..reconcile.outlook_fields import DRIFT, LISTS, OBJECTS, OPTION, PATCH_KINDS, STATE, UNRECORDED
+from ..netfilter.nftables.own_table import PREFIXES
+from ..reconcile.outlook_fields import DRIFT, INSIDE, LISTS, OBJECTS, OPTION, PATCH_KINDS, STATE, UNRECORDED
+from ..reconcile.states import KEPT_INSIDE
 from ..state_dir import CACHE_SUFFIX, StateDir
-from .joint_plans import ModuleRun
+from .joint_plans import REPEATS_LAST_RUN, ModuleRun
 
 WITH_OBJECTS = (UNRECORDED, OBJECTS, LISTS)
 
@@ -57,6 +62,7 @@ class ModuleHistory:
         #: A role gives these only to a module with entries that need them, so they come and go with its list.
         self._old_networks = {name: value for name, value in (recorded or stored.params or {}).items()
                               if name == "pod_networks" and name not in self._old_options}
+        self._has_inside = KEPT_INSIDE in (stored.kept or {}) if stored.params else module in PREFIXES
         self.new_objects = {**objects_of(task), "cluster": task.cluster}
         #: None if they are unknown.
         self.old_objects = last_objects(task, recorded, stored)
@@ -92,7 +98,11 @@ class ModuleHistory:
             return
         params = {**final, **self._old_options}
         last_run = self._with_objects(params, self.old_objects) if self.has_other_objects else params
-        yield Patch(UNRECORDED if self.old_objects is None else DRIFT, (self.definition, last_run))
+        if self.old_objects is not None and self._has_inside:
+            yield Patch(DRIFT, (self.definition, {**last_run, REPEATS_LAST_RUN: True}))
+            yield Patch(INSIDE, (self.definition, last_run))
+        else:
+            yield Patch(UNRECORDED if self.old_objects is None else DRIFT, (self.definition, last_run))
         params = self._with_objects(params, self._old_lists)
         if self._has_cluster_step:
             yield Patch(OBJECTS, (self.definition, params))

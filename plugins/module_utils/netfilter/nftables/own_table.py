@@ -80,10 +80,32 @@ def without_filter(table: NftTable) -> NftTable:
     return with_part(table, INGRESS_MODULE, None) or EMPTY_TABLE if part_of(table, INGRESS_MODULE) else table
 
 
-def as_compared(table: NftTable | None) -> NftTable:
-    """Return a table without the drops for announced addresses. No machine may have one, so they lose nothing."""
-    whole, dropping = without_filter(table or EMPTY_TABLE), {chain for _set, chain in _ANNOUNCING.values()}
-    return whole._replace(chains={name: chain for name, chain in whole.chains.items() if name not in dropping})
+def announced_drops(table: NftTable | None) -> dict[str, NftChain]:
+    """Return the chains that drop the packets to announced addresses."""
+    chains = (table or EMPTY_TABLE).chains
+    return {name: chains[name] for _set, name in _ANNOUNCING.values() if name in chains}
+
+
+def as_compared(table: NftTable) -> NftTable:
+    """Return a table without the filter, and without the drops for announced addresses.
+
+    No other machine may have such an address, so its drop loses nothing. Only ``traced_table`` calls this function.
+    """
+    whole = without_filter(table)
+    chains = dict(whole.chains)
+    for name, chain in announced_drops(whole).items():
+        chains[name] = chain._replace(rules=[rule for rule in chain.rules if rule not in _ANNOUNCED_DROPS])
+        if not chains[name].rules:
+            del chains[name]
+    return whole._replace(chains=chains)
+
+
+def _drop_rule(family: str, set_name: str) -> str:
+    # Neighbour discovery is untracked, and the kernel answers it instead of forwarding it.
+    return f"{NFT_FAMILIES[family]} daddr @{set_name}{'' if family == IPV4 else ' ct state != untracked'} drop"
+
+
+_ANNOUNCED_DROPS = {_drop_rule(family, name) for family in NFT_FAMILIES for name, _chain in _ANNOUNCING.values()}
 
 
 def with_announced(part: NftTable | None, module: str, family: str, addresses: Collection[str]) -> NftTable | None:
@@ -91,10 +113,8 @@ def with_announced(part: NftTable | None, module: str, family: str, addresses: C
     if not addresses:
         return part
     (name, chain), part = _ANNOUNCING[module], part or EMPTY_TABLE
-    # Neighbour discovery is untracked, and the kernel answers it instead of forwarding it.
-    rule = f"{NFT_FAMILIES[family]} daddr @{name}{'' if family == IPV4 else ' ct state != untracked'} drop"
-    return NftTable({**part.sets, name: set_of_addresses(family, addresses)},
-                    {**part.chains, chain: base_chain("filter", "forward", _FORWARD_PRIORITY, [rule])})
+    dropping = base_chain("filter", "forward", _FORWARD_PRIORITY, [_drop_rule(family, name)])
+    return NftTable({**part.sets, name: set_of_addresses(family, addresses)}, {**part.chains, chain: dropping})
 
 
 def base_chain(kind: str, hook: str, priority: int, rules: Iterable[str]) -> NftChain:

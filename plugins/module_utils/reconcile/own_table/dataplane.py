@@ -27,7 +27,6 @@ from ...netfilter.nftables.own_table import (
     INGRESS_MODULE,
     TABLE,
     announced_in,
-    as_compared,
     part_of,
     with_part,
 )
@@ -47,7 +46,7 @@ from ..nftables.apply import TableTool
 from ..nftables.dataplane import NftablesDataplane
 from ..nftables.left_tables import LeftTables
 from ..nftables.plan import NftablesPlan, TableState
-from ..node_rules import read_node_rules
+from ..node_rules import read_node_rules, with_own_table
 
 _AddressNames = Callable[[RuleSet, RuleSet], Sequence[AddressName]]
 
@@ -195,8 +194,7 @@ class OwnTablePlan(NftablesPlan):
         plan = self.tables.get(change.before.family)
         if plan is None or not (plan.before or plan.after):
             return change
-        before, after = (rules.with_tables({**rules.tables, TABLE: as_compared(table)})
-                         for rules, table in ((change.before, plan.before), (change.after, plan.after)))
+        before, after = with_own_table(change.before, plan.before), with_own_table(change.after, plan.after)
         if self.module == INGRESS_MODULE:
             after = after.with_filter(part_of(plan.after, INGRESS_MODULE))
         names = self._address_names(change.before, after) if plan else change.addresses.names

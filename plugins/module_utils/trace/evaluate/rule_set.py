@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Union
 
 from ...netfilter.ipvs import Servers
 from ...netfilter.model import Table
-from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.model import EMPTY_TABLE, NftChain, NftTable
 from ...netfilter.nftables.own_table import INGRESS_MODULE, is_own_table, with_part, without_filter
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ..model.host import Addresses, FindSet, Host
@@ -42,6 +42,8 @@ class RuleSet(Host):
         #: The part of ``ingress_filter``, if ``tables`` lacks it. To keep clients out is its purpose, so it is no part
         #: of the effects of other entries, nor of their losses. See :meth:`filtered`.
         self.filter: NftTable | None = None
+        #: The chains that drop the packets to announced addresses. ``tables`` lacks these rules, too.
+        self.drops: Mapping[str, NftChain] = {}
         self.tables: AnyTables = {}
         self.models: dict[str, RuleTable] = {}
         self._cache: dict[object, Any] = {}
@@ -91,12 +93,15 @@ class RuleSet(Host):
         return other
 
     def filtered(self) -> RuleSet:
-        """Return the rules that packets really meet: those of ``tables`` together with ``filter``."""
-        if self.filter is None:
+        """Return the rules that packets really meet: those of ``tables`` together with ``filter`` and ``drops``."""
+        if self.filter is None and not self.drops:
             return self
         table = self.tables.get(OWN_TABLE)
-        whole = with_part(table if isinstance(table, NftTable) else None, INGRESS_MODULE, self.filter)
-        return self.with_tables({**self.tables, OWN_TABLE: whole or self.filter}).with_filter(None)
+        whole = table if isinstance(table, NftTable) else EMPTY_TABLE
+        if self.filter:
+            whole = with_part(whole, INGRESS_MODULE, self.filter) or self.filter
+        whole = whole._replace(chains={**whole.chains, **self.drops})
+        return self.with_tables({**self.tables, OWN_TABLE: whole}).with_filter(None)
 
     def unfiltered(self) -> RuleSet:
         """Return the rules without the part of ``ingress_filter``, for those that were read with it."""

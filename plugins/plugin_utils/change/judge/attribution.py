@@ -23,6 +23,7 @@ from ....module_utils.reconcile.outlook_fields import (
     DRIFT,
     EGRESS_ENTRIES,
     FLOATING_IPS,
+    INSIDE,
     OBJECTS,
     OPTION,
     POOLS,
@@ -137,6 +138,8 @@ class HostCauses:
             return self._of_service(change, patch.kind == OBJECTS)
         if patch.kind == DRIFT:
             return Cause.REPAIR
+        if patch.kind == INSIDE:
+            return Cause.CLUSTER
         if patch.module == _FLOATING_IP:
             return self.of_floating_ip(change.floating_ip, patch.kind == OBJECTS)
         return Cause.EDIT

@@ -22,6 +22,7 @@ from ....module_utils.reconcile.outlook_fields import (
     DRIFT,
     EGRESS_ENTRIES,
     FLOATING_IPS,
+    INSIDE,
     MAPPING_KEYS,
     OPTION,
     POOLS,
@@ -72,6 +73,8 @@ class Edit(NamedTuple):
 
 
 _DRIFT = Edit(EntryKind.DRIFT, "drift", detail="the rules differ from those of the last run, and are repaired")
+#: Pools and Nodes decide which servers are outside for the key outgoing.
+_INSIDE = Edit(EntryKind.OBJECT, _OTHER_OBJECTS["calico_masq"])
 _TAKES_EFFECT = "takes effect, because Calico's jump moves before the rule that has overruled it"
 _NO_RECORD = "drift, or an edit whose old value is unknown"
 #: The detail of a pool for load balancers.
@@ -233,8 +236,18 @@ class HostEdits:
             is_edited = kind == UNRECORDED or change.service_name in self._service_names
             service = (is_edited and change.service_name) or name
             edits = [self._service_edit(service)] if service else self._with_same_pod(change)
-        other_objects = Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))
-        return edits or [_unknown(_NO_RECORD) if kind == UNRECORDED else other_objects]
+        return edits or [self._other_objects(change, kind, module)]
+
+    def _other_objects(self, change: Change, kind: str, module: str) -> Edit:
+        if kind == UNRECORDED:
+            return _unknown(_NO_RECORD)
+        has_other_source = self._is_of_outgoing(change) and OF_SOURCES.issuperset(change.effects)
+        if kind == INSIDE or (module == "floating_ip" and has_other_source):
+            return _INSIDE
+        return Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))
+
+    def _is_of_outgoing(self, change: Change) -> bool:
+        return bool(change.entries) and self._with_keys.issuperset(change.entries)
 
     def _is_of_moved_jump(self, change: Change, kind: str, name: str) -> bool:
         """The place of a jump is no option, so the node takes its move for the repair of drift."""
@@ -270,9 +283,8 @@ class HostEdits:
         """Return the edited entries or the edited Service that a change is about."""
         if edits := [edit for name in change.entries for edit in self._entry_edits(change, name)]:
             return edits
-        if change.entries and self._with_keys.issuperset(change.entries):
-            # Pools and Nodes decide which servers are outside for the key outgoing.
-            return [Edit(EntryKind.OBJECT, _OTHER_OBJECTS["calico_masq"])]
+        if self._is_of_outgoing(change):
+            return [_INSIDE]
         if change.entries and not self.unedited:
             return [Edit(EntryKind.OBJECT, name, detail="its old value is unknown") for name in change.entries]
         if self._is_of_service(change):
