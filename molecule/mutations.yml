@@ -442,7 +442,7 @@
 - what: An exact name accepts other connections of its subject
   tests: tests/unit/plugin_utils/change/judge/test_accepted_names.py
   test: test_an_exact_name_has_a_subject_connections_and_hosts
-  file: plugins/plugin_utils/change/judge/accepted_names.py
+  file: plugins/module_utils/harms/accepted_names.py
   old: "if group.is_among(name.codes) and ("
   new: "if ("
 - what: A null in place of an earlier value counts as no loss

@@ -18,6 +18,7 @@ from fnmatch import fnmatchcase
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
+from ..harms.harm import KEPT_OUT, OPENED, NodeHarm
 from ..messages import first_names, one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import working_paths
@@ -28,7 +29,6 @@ from ..netfilter.nftables.own_table import INGRESS_MODULE, inner_addresses, part
 from ..netfilter.nftables.plan import TablePlan
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
-from ..reconcile.node_harm import KEPT_OUT, OPENED, NodeHarm
 from ..trace.compare.admission import Admission, Meeting, meetings, port_key, ports_by_protocol
 from ..trace.model.describe import describe_ports, describe_protocol, networks
 from ..trace.model.host import Addresses, Host

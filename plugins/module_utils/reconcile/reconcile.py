@@ -104,7 +104,7 @@ def _lockouts(plan: RunPlan, context: RunContext) -> dict[str, str]:
     if not (plan and options.keep_reachable and context.node.is_live and (options.check_mode or context.may_write)):
         return {}
     # A run without changes loads no code that compares traffic.
-    from .lockout import check_lockout
+    from ..detectors.lockout import check_lockout
 
     return check_lockout(plan, context, options.keep_reachable)
 

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 from ..announcements.link_answer import LINK_ANSWERS
 from ..cluster.input import with_one_file
 from ..cluster.lenient import value_at
+from ..detectors.answered_addresses import answers_for_verdict
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
 from ..felix.options import FloatingIPOptions
-from ..harms.answered_addresses import answers_for_verdict
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables

@@ -11,10 +11,10 @@ from typing import Any
 
 from ..agent.last_applied import MODULE_ORDER
 from ..finding import text_of
+from ..harms.harm import HARMS
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
-from ..reconcile.node_harm import HARMS
 from ..reconcile.owner import SERVICE_MODULE
 from ..reconcile.result import edits_in, traffic_of_module
 from ..runs.module_exit import outcome_of
@@ -89,7 +89,7 @@ def find_cut_bridges(run: StepsRun) -> None:
         from ..system.kernel_modules import switched_bridge_values
         if values := switched_bridge_values(step["options"]["br_netfilter"], step["options"]["bridge_nf_call"]):
             # On most nodes, the sysctls are on.
-            from ..harms.cut_bridges import cut_bridges
+            from ..detectors.cut_bridges import cut_bridges
             from ..node_state.from_kernel import KernelState
             run.results[step["name"]].setdefault(HARMS, []).extend(
                 map(list, cut_bridges(KernelState(read_only=True), values)))

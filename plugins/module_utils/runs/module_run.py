@@ -23,6 +23,7 @@ from ..felix.detect.rules_on_node import in_nftables
 from ..felix.effects.records import EffectKind
 from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import text_of
+from ..harms.harm import BLOCKED_CLIENTS, DROPPED, HARMS
 from ..messages import first_names, printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
@@ -32,7 +33,6 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
-from ..reconcile.node_harm import BLOCKED_CLIENTS, DROPPED, HARMS
 from ..reconcile.reconcile import with_traffic
 from ..reconcile.result import LEFT_OUT, OFFER, OWN_SHA256, RunResult
 from ..reconcile.run import is_in_own_table, run_plan
@@ -68,7 +68,7 @@ class OpenResult:
         ``of_filter``: the result of ``ingress_filter``, if the same run changes its rules.
         """
         # A run without changes loads no code that compares traffic.
-        from ..reconcile.frontend_harms import frontend_harms
+        from ..detectors.frontends import frontend_harms
 
         traffic = traffic or self._own_traffic()
         result = with_traffic(self.result, traffic, self.context)
@@ -175,7 +175,7 @@ def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions
                             definition.has_services and not options.saves)
     is_edit = options.exclusive and (result.changed or result.remembered)
     if definition.name in POD_MODULES and is_edit and isinstance(context.node, CheckModeState):
-        from ..harms.dropped_entries import dropped_entries
+        from ..detectors.dropped_entries import dropped_entries
 
         context.node.facts[DROPPED] = dropped_entries(definition.name, options, context.node)
     if result.differences:
@@ -187,19 +187,19 @@ def _refuse_harm(module: str, options: ModuleOptions, is_own_task: bool, plan: R
     """Raise ``NetfilterError`` for what a user's task refuses. A role has the verdict for that."""
     # After a flush, an edit can change only the stored list.
     if module == INGRESS_MODULE and (plan or is_own_task):
-        from ..harms import ingress_harms
+        from ..detectors import ingress as ingress_harms
 
         ingress_harms.refuse_harm(plan, context, is_own_task)
     if module == INGRESS_MODULE or not plan:
         return
     if options.default_refusal is not None:
         # A run without changes loads no code that compares traffic.
-        from ..harms.default_refusal import refuse_harm
+        from ..detectors.blocked_pods import refuse_harm
 
         refuse_harm(plan, context)
     own_plans = list(filter(is_in_own_table, [plan, *context.companion_plans]))
     if is_own_task and any(own_plans) and (options.refuse is None or options.refuse):
-        from ..harms.answered_addresses import refuse_answered
+        from ..detectors.answered_addresses import refuse_answered
 
         refuse_answered(options, own_plans, context)
 
@@ -209,7 +209,7 @@ def _ingress_fields(module: str, result: RunResult, context: RunContext) -> dict
     is_edit = context.options.check_mode and result.plans and (result.changed or result.remembered)
     if module != INGRESS_MODULE or not is_edit:
         return {}
-    from ..harms.ingress_harms import reviewed_fields
+    from ..detectors.ingress import reviewed_fields
 
     with context.timer.phase("traffic"):
         return reviewed_fields(result.plans[0], context)

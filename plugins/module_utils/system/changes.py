@@ -11,7 +11,7 @@ import stat
 from collections.abc import Callable
 from typing import Any
 
-from ..reconcile.node_harm import HARMS, NodeHarm
+from ..harms.harm import HARMS, NodeHarm
 from ..state_dir import read_text, write_atomically
 from ..stored.format import StateError
 from .end_state import ABSENT, END_STATE, HostItem, ItemKind

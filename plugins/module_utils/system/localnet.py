@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
+from ..harms.harm import LOCALHOST_PORTS, NodeHarm
 from ..kube_proxy.detect.past_runs import PastRun
 from ..messages import first_names
 from ..netfilter.errors import NetfilterError
@@ -21,7 +22,6 @@ from ..netfilter.model import IPV4
 from ..reconcile.iptables import route_localnet
 from ..reconcile.iptables.plan import IptablesPlan
 from ..reconcile.iptables.route_localnet import NAME, OLD_LINE, LoopbackRules, lacks_services
-from ..reconcile.node_harm import LOCALHOST_PORTS, NodeHarm
 from ..state_dir import LOCALNET, StateDir, read_text
 from ..stored.format import StateError
 from ..sysctl_files import without_line

@@ -20,7 +20,7 @@ from typing import Any
 import ansible.constants as C
 import yaml
 
-from ..change.judge.gate import REFUSING
+from ..change.judge.gate_variables import REFUSING
 from ..change.report.containers import CONTAINER_GROUP
 from ..common.cluster.yaml_documents import yaml_problem
 from ..common.files import COLLECTION

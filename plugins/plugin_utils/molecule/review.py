@@ -14,10 +14,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from ...module_utils.harms.accepted_names import AcceptedNames, without_codes
 from ...module_utils.messages import first_names, join_first, printable
 from ...module_utils.trace.compare.effects import LOSSES
-from ..change.judge.accepted_names import AcceptedNames, without_codes
-from ..change.judge.gate import REFUSING
+from ..change.judge.gate_variables import REFUSING
 from ..change.report import containers as of_report
 from ..change.report.causing_edits import cause_sentence, refused_edits
 from ..change.report.entries import EntryKind

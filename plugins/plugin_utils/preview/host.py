@@ -22,7 +22,7 @@ from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.review.preview import PreviewRequest, preview
 from ...module_utils.runs.arguments import ARGUMENTS
 from ...module_utils.trace.compare.effects import LOSSES, Effect
-from ..change.judge.gate import BY_CAUSE, Gate
+from ..change.judge.gate_variables import BY_CAUSE, Gate
 from ..change.look.host_steps import HostSteps
 from ..change.role.steps import module_options
 from ..common.bundles.saves import find_node

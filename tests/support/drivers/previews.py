@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.review.preview import PreviewRequest, preview
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import ManifestSources
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.host_remarks import host_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.input import PreviewInput

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import EFFECTS, NodeEffects
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import KEPT_OUT, OPENED, harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import KEPT_OUT, OPENED, harms_in
 
 from support.generators.ingress_lists import Connection, Filter, FilterEntry
 from support.harness.node import Result

@@ -8,7 +8,7 @@ from __future__ import annotations
 import shlex
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import accept_option
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import accept_option
 
 from support.drivers.calico import changed
 from support.harness.fleet import Fleet

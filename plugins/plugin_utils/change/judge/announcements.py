@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ....module_utils.announcements.fleet_answers import FleetAnswers
-from ....module_utils.reconcile.node_harm import ANSWERED, NodeHarm
+from ....module_utils.harms.harm import ANSWERED, NodeHarm
 from ...common.report.host_ranges import compact_hosts
 from .evidence import HostEvidence
 

@@ -18,6 +18,7 @@ from functools import cached_property
 from ipaddress import ip_network
 from itertools import product
 
+from ....module_utils.harms.cause import Cause, worst
 from ....module_utils.reconcile.outlook_fields import (
     BLOCKED_RANGES,
     DRIFT,
@@ -35,7 +36,6 @@ from ....module_utils.trace.compare.traffic import NO_ENDPOINTS
 from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.traffic import Change
 from ...common.variables.settings import KUBE_PROXY
-from .cause import Cause, worst
 from .entry_effects import EffectCause, MissingEffect
 from .evidence import HostEvidence
 from .missing_services import MissingServices, Witness, deletion_key

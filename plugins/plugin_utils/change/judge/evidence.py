@@ -12,14 +12,14 @@ from typing import Any, NamedTuple
 from ....module_utils.announcements.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
-from ....module_utils.reconcile.node_harm import NodeHarm
+from ....module_utils.harms.harm import NodeHarm
+from ....module_utils.harms.shown_losses import ShownLosses, total_traffic
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
 from ...common.report.traffic import Traffic
-from .gate import Gate
-from .losses import ShownLosses, total_traffic
+from .gate_variables import Gate
 from .run_edits import RunEdits
 
 _OF_NODE_PORTS = ("nodeport_addresses", "localhost_nodeports")

@@ -5,7 +5,8 @@
 
 from __future__ import annotations
 
-from ....module_utils.reconcile.node_harm import (
+from ....module_utils.harms.cause import Cause
+from ....module_utils.harms.harm import (
     ANSWERED,
     BLOCKED_CLIENTS,
     BRIDGE,
@@ -17,7 +18,6 @@ from ....module_utils.reconcile.node_harm import (
     OPENED,
     NodeHarm,
 )
-from .cause import Cause
 
 CAUSE_OF_KIND = {BRIDGE: Cause.EDIT, EXTERNAL_IP: Cause.CLAIM, OLDER: Cause.OLDER_OBJECTS,
                  BLOCKED_CLIENTS: Cause.BLOCKED_CLIENT, LOCALHOST_PORTS: Cause.IN_USE, DROPPED: Cause.EDIT,

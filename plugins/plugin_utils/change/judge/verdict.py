@@ -29,8 +29,17 @@ from functools import cache, cached_property
 from typing import NamedTuple
 
 from ....module_utils.expectations.results import NodePaths
+from ....module_utils.harms.accepted_names import (
+    AcceptedNames,
+    LostGroup,
+    accept_option,
+    exact_name,
+    lost_groups,
+    without_codes,
+)
+from ....module_utils.harms.cause import Cause, worst
+from ....module_utils.harms.harm import DROPPED, NodeHarm
 from ....module_utils.netfilter.nftables.egress_rules import source_name_of
-from ....module_utils.reconcile.node_harm import DROPPED, NodeHarm
 from ....module_utils.reconcile.result import UNKNOWN_LOCKOUT
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import LOSSES, REFUSABLE, Effect
@@ -38,14 +47,12 @@ from ...common.expected.grades import Grade
 from ...common.expected.outcomes import ExpectationResult, judge_expectations
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.traffic import Change
-from .accepted_names import AcceptedNames, LostGroup, accept_option, exact_name, lost_groups, without_codes
 from .announcements import address_conflicts
 from .attribution import HostCauses, causes_by_host
-from .cause import Cause, worst
 from .entry_effects import MissingEffect, is_among, missing_effects, reason_of
 from .evidence import HostEvidence
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
-from .gate import Gate
+from .gate_variables import Gate
 from .missing_services import Witness
 from .node_harms import CAUSE_OF_KIND
 from .remarks import Remark, RemarkLevel, Remarks

@@ -15,7 +15,7 @@ from ...common.cluster.reduce import ReducedFile
 from ...common.node.rule_request import ModuleCluster
 from ...common.runtime.time_limit import NodeTimeout
 from ...common.variables.settings import Options
-from ..judge.gate import Gate
+from ..judge.gate_variables import Gate
 from ..pin.window import Window
 from ..pin.window_settings import WindowSettings
 

@@ -12,9 +12,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.agent.pod_entries import POD_MODULES
+from ....module_utils.harms.harm import DROPPED, HARMS, NodeHarm
 from ....module_utils.pods.cluster_pods import ClusterPods, PodLocation
 from ....module_utils.pods.selection import selected_pods
-from ....module_utils.reconcile.node_harm import DROPPED, HARMS, NodeHarm
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses, MissingService
 from ...common.cluster.listed_services import unlisted_services
 from ...common.cluster.reduce import ReducedFile

@@ -22,7 +22,8 @@ from ....module_utils.expectations.results import (
     module_with_objects,
 )
 from ....module_utils.felix.ip_pools import read_pools
-from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
+from ....module_utils.harms.harm import NodeHarm, harms_in
+from ....module_utils.harms.shown_losses import node_traffic
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses
 from ....module_utils.reconcile.result import CAUSES, OFFER, edits_in
 from ....module_utils.runs.module_exit import WRONG_CLUSTER
@@ -36,7 +37,6 @@ from ..journal.records import RolledBackAlone
 from ..journal.written import note_addresses
 from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
-from ..judge.losses import node_traffic
 from ..pin.module_changes import with_options
 from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult

@@ -9,13 +9,13 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any
 
+from ....module_utils.harms.shown_losses import ShownLosses
 from ....module_utils.messages import first_names
 from ...common.report.values import first_of
 from ...common.terminal import show_warning
 from ...common.variables.entry_lists import EXPECT
 from ...common.variables.variable_table import VARIABLES
 from ..journal.written import written_so_far
-from ..judge.losses import ShownLosses
 from .enforce import CheckedModules, EnforcedPlan
 from .plan_file import PLAN_AGAIN
 from .window_settings import GUARD_TIMEOUT, HAS_GUARD, TRIES, WindowSettings

@@ -20,7 +20,7 @@ from ...common.variables.expect_variables import read_expectations
 from ...common.variables.resolver import given_value, value_or_default
 from ...common.variables.settings import Variables, audited_modules, unstored_modules
 from ...common.variables.variable_table import VARIABLES
-from ..judge.gate import Gate
+from ..judge.gate_variables import Gate
 from .probes import describe_probe, probe_steps
 
 SERIAL, TRIES, HAS_GUARD = "nodenet_serial", "node_probe_expectations", "nodenet_commit_confirm"

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....module_utils.reconcile.node_harm import NodeHarm
+from ....module_utils.harms.harm import NodeHarm
+from ....module_utils.harms.shown_losses import ShownLosses
 from ....module_utils.system.system_change import SystemChange
 from ...common.report.groups import ModuleResult, error_lines
 from ..judge.evidence import HostEvidence, JointResult
-from ..judge.gate import Gate
-from ..judge.losses import ShownLosses
+from ..judge.gate_variables import Gate
 
 #: The parts that a plan pins for one host, as ``plan.json`` has them.
 Pins = Mapping[str, dict[str, Any]]

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from ....module_utils.finding import UNKNOWN
+from ....module_utils.harms.shown_losses import loss_keys
 from ....module_utils.kube_proxy.review.outline import Change
 from ....module_utils.reconcile.owner import PROXY_CHOICE, SERVICE_MODULE
 from ....module_utils.trace.compare.traffic import unfinished_of
@@ -29,7 +30,6 @@ from ...common.report.repeats import join_modules
 from ...common.report.results import OUTLOOK
 from ...common.report.traffic import PLAN
 from ..judge.evidence import HostEvidence
-from ..judge.losses import loss_keys
 from ..judge.missing_services import deletion_key
 from ..judge.remarks import Remarks
 from ..judge.verdict import Verdict, judge

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
+from ....module_utils.harms.harm import KEPT_OUT, OPENED, NodeHarm
 from ....module_utils.messages import first_names
-from ....module_utils.reconcile.node_harm import KEPT_OUT, OPENED, NodeHarm
 from ...common.report.host_ranges import compact_hosts
 from .causes import HostEdits
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind

@@ -14,6 +14,7 @@ from typing import Any
 from ansible import context
 from ansible.inventory.manager import split_host_pattern
 
+from ....module_utils.harms.cause import Cause
 from ....module_utils.messages import join_first, short_repr
 from ....module_utils.trace.compare.effects import LOSSES
 from ...common.plan_value import STATISTIC
@@ -21,7 +22,6 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ...common.runtime.awx import is_awx_job
 from ..journal.written import written_so_far
-from ..judge.cause import Cause
 from ..judge.verdict import Harm, Risk, Ruling, Verdict
 from ..pin.plan_file import PLAN_AGAIN
 from .containers import container_review

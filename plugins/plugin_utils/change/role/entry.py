@@ -45,7 +45,7 @@ from ...common.variables.settings import (
 from ...common.variables.variable_origin import is_set_beside_inventory, variables_of_play
 from ...common.variables.variable_table import variables_of
 from ...common.variables.variable_values import check_node_values
-from ..judge.gate import Gate
+from ..judge.gate_variables import Gate
 from ..look.connection import server_of
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostExpectations, HostSettings

@@ -10,7 +10,7 @@ import os
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ....module_utils.reconcile.node_harm import HARMS
+from ....module_utils.harms.harm import HARMS
 
 #: Names the file that gets one line of JSON for each task.
 TASKS_FILE = "NODENET_TASKS_FILE"

@@ -30,7 +30,7 @@ from ...common.variables.settings import (
     is_given,
     role_options,
 )
-from ..judge.gate import Gate
+from ..judge.gate_variables import Gate
 from ..look.host_settings import FILE_REMOVAL, PERSISTENCE, STOP_HEALING
 from ..look.host_steps import plain
 from .request import NODE, RoleRequest

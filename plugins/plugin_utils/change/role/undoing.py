@@ -28,7 +28,7 @@ from ..journal import outcomes
 from ..journal.entries import all_entries, enter
 from ..journal.outcomes import Outcome
 from ..journal.records import Done, Noted, RunsRead, RunUndone, StepSent, Stopped
-from ..judge.gate import Gate
+from ..judge.gate_variables import Gate
 from ..look.connection import server_of
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostExpectations, HostSettings

@@ -15,8 +15,8 @@ from ansible.utils.display import Display
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.versions import digest, older_objects, older_warning, unpack
+from ....module_utils.harms.harm import HARMS, OLDER, NodeHarm
 from ....module_utils.messages import printable
-from ....module_utils.reconcile.node_harm import HARMS, OLDER, NodeHarm
 from ....module_utils.reconcile.result import LAST_STAMP, NAMED_PODS, OLDER_OBJECTS
 from ....module_utils.runs.module_exit import WARNINGS
 from ....module_utils.state_dir import CACHE, CACHE_SUFFIX

@@ -15,11 +15,11 @@ from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.finding import Finding
+from ....module_utils.harms.harm import NodeHarm, harms_in
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
 from ....module_utils.reconcile.drift import findings_of
-from ....module_utils.reconcile.node_harm import NodeHarm, harms_in
 from ....module_utils.reconcile.owner import SERVICE_MODULE
 from ....module_utils.reconcile.result import (
     CAUSES,

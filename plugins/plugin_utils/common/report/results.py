@@ -15,8 +15,8 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 
 from ....module_utils.finding import ERROR, NOTE, Code
+from ....module_utils.harms.harm import HARMS
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX
-from ....module_utils.reconcile.node_harm import HARMS
 from ....module_utils.reconcile.result import (
     CAUSES,
     DESIRED_SHA256,

@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import starmap
 from typing import Any
 
+from ....module_utils.harms.accepted_names import AcceptedNames
+from ....module_utils.harms.harm import NodeHarm
 from ....module_utils.messages import printable
-from ....module_utils.reconcile.node_harm import NodeHarm
-from ...change.judge.accepted_names import AcceptedNames
 from ...common.report.traffic import Traffic, read_traffic
 from .play_record import ModuleTask
 

@@ -9,8 +9,8 @@ import json
 import sys
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import AcceptedNames
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import AcceptedNames
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.kept_proxy import stand_in_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan

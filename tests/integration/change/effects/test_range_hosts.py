@@ -9,13 +9,13 @@ import socket
 from contextlib import ExitStack, suppress
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.modules import calico_masq, service_loop_block
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import (
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import (
     AcceptedNames,
     exact_name,
     lost_groups,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, service_loop_block
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import read_traffic
 from support.drivers.role import DrivenFleet
 from support.harness.node import node

@@ -10,7 +10,7 @@ from itertools import count
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations import tracing
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
     ReviewedUse,

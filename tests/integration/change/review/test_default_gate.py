@@ -10,10 +10,10 @@ from dataclasses import replace
 
 import ansible.constants as C
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.module_utils.review import causes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.cause import Cause
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import BY_CAUSE, Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.loss_facts import note_unchanged_services
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records import witnesses

@@ -9,7 +9,7 @@ import re
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import harms_in
 from support.drivers.role import DrivenFleet
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, kubernetes_node, service

@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import harms_in
 from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet_options import ALONE
 from support.drivers.role import DrivenFleet
 from support.harness.node import node

@@ -23,15 +23,15 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import plan_commands
-from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import ClusterPods
-from ansible_collections.metal.nodenet.plugins.modules import floating_ip, kube_nat_chains
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import (
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import (
     AcceptedNames,
     accept_option,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import ClusterPods
+from ansible_collections.metal.nodenet.plugins.modules import floating_ip, kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floating_ips import places_by_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges

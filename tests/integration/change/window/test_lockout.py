@@ -13,7 +13,7 @@ from itertools import product
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_input import forget_params
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile import lockout
+from ansible_collections.metal.nodenet.plugins.module_utils.detectors import lockout
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from fuzz.budget import sample
 from support.harness.fleet import TOP

@@ -10,7 +10,7 @@ import socket
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import steps
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import harms_in
 from support.harness.waiting import wait_until
 from support.networks.addressed_node import cluster_node
 from support.networks.filtered_node import (

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.in_container import TracedEnd
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_harm import OPENED, NodeHarm
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import AcceptedNames
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import AcceptedNames
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import OPENED, NodeHarm
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.causes import find_causes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.made_up import made_up_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.accepted_names import (
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import (
     AcceptedNames,
     LostGroup,
     exact_name,

@@ -13,9 +13,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.announcements.fleet_
     without_later_hosts,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.announcements.link_answer import LinkAnswer
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.own_table.mapping_keys import MappingKeys
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.cause import Cause
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import module_result

@@ -9,7 +9,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import HostEvidence, Outlook
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floating_ips import fleet_floating_ips
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import VerdictNotes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.confirmation_order import ConfirmationOrder

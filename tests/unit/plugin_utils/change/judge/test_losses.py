@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import (
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import (
     ShownLosses,
     loss_keys,
     node_traffic,

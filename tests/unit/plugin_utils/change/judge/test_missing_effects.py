@@ -15,9 +15,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.record
     NodeEffects,
     PodStop,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.losses import ShownLosses
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet

@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import HostEvidence
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.remarks import Remark, RemarkLevel
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import Entry, EntryKind

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.harms.accepted_names import is_plain_name
 from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.results import ACCEPTED, REFUSED_EFFECTS
 from ...common.report.traffic import Change
 from ...common.variables.blank_variables import is_role_default
 from ...common.variables.resolver import resolve
 from ...common.variables.settings import KUBE_PROXY, Variables, role_variables
-from .accepted_names import is_plain_name
 
 REFUSING = ("nodenet_refuse", "node_refuse", "kube_nat_refuse", "calico_nat_refuse")
 #: It replaces the default. The others only add, so an empty one lifts nothing.

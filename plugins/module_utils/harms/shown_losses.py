@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ...common.report.traffic import PLAN, Change, Traffic, add_traffic, read_traffic
+from ...plugin_utils.common.report.traffic import PLAN, Change, Traffic, add_traffic, read_traffic
 
 Result = Mapping[str, Any]
 

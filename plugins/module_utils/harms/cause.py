@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ....module_utils.text_enum import TextEnum
+from ..text_enum import TextEnum
 
 
 class Cause(TextEnum):

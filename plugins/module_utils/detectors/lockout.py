@@ -18,15 +18,15 @@ from ..netfilter.rules.addresses import family_of, parse_address
 from ..netfilter.sockets import Listener
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import RunPlan
+from ..reconcile.result import UNKNOWN_LOCKOUT
+from ..reconcile.traffic import with_surroundings
 from ..trace.compare.affected import AffectedDestinations, Destination
 from ..trace.compare.traffic import RulesChange
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import single, union
 from ..trace.model.values import network_ranges, protocol_number
-from .context import RunContext
-from .dataplane import RunPlan
-from .result import UNKNOWN_LOCKOUT
-from .traffic import with_surroundings
 
 #: So many ancestors of a module are searched for its SSH session.
 _MOST_ANCESTORS = 30

@@ -23,7 +23,6 @@ from ..netfilter.nftables.model import NftTable
 from ..node_state.parts.network import NETWORK, Network
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
-from ..reconcile.lockout import find_lockouts
 from ..reconcile.node_rules import nftables_tables
 from ..reconcile.outlook_fields import BLOCKED_RANGES, FLOATING_IPS
 from ..reconcile.traffic import known_pods, tracked_hosts
@@ -35,6 +34,7 @@ from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import Ranges, contains, intersect, single, subtract, union
 from ..trace.model.values import network_ranges
+from .lockout import find_lockouts
 
 #: The sets with the pools of pods. The set of masqueraded pools can also have those of load balancers.
 _POD_POOLS = [name for name in ALL_POOLS if name not in MASQUERADED_POOLS]

@@ -11,21 +11,21 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
 
+from ..harms.harm import BLOCKED_CLIENTS, EXTERNAL_IP, NodeHarm
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.ipvs import join_port
 from ..netfilter.kernel.conntrack import list_flows
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import DataplanePlan
+from ..reconcile.traffic import with_surroundings
+from ..reconcile.whole_run import JointChange
 from ..trace.compare.affected import AffectedDestinations
 from ..trace.compare.blocked_clients import new_bypasses
 from ..trace.compare.frontends import cluster_ips, has_own_rule, has_proxy_rules, service_addresses
 from ..trace.compare.traffic import RulesChange
 from ..trace.model.describe import describe_protocol
 from ..trace.model.ranges import contains, only, subtract, union
-from .context import RunContext
-from .dataplane import DataplanePlan
-from .node_harm import BLOCKED_CLIENTS, EXTERNAL_IP, NodeHarm
-from .traffic import with_surroundings
-from .whole_run import JointChange
 
 #: The modules that have frontends, each with the nftables tables that it must know whole.
 TABLES_OF_FRONTENDS = {"kube_nat_chains": ("kube-proxy",), "floating_ip": ("kube-proxy", "calico")}

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any, cast
 
 from ..agent.last_rules import last_params
+from ..harms.harm import HARMS
 from ..ingress.edits import IngressEdit
 from ..ingress.entries import read_entries, rules_in_family
 from ..netfilter.errors import NetfilterError
@@ -20,14 +21,13 @@ from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
-from ..reconcile.lockout import ssh_session
-from ..reconcile.node_harm import HARMS
 from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.result import INGRESS_EDITS, JOINING_NODES
 from ..trace.compare.admission import port_key
 from ..trace.compare.effects import LOSSES, Effect
 from ..trace.model.ranges import contains
 from ..trace.model.values import address_number, protocol_number
+from .lockout import ssh_session
 
 
 def refuse_harm(plan: RunPlan, context: RunContext, is_own_task: bool) -> None:

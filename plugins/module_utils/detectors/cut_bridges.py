@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from ..harms.harm import BRIDGE, NodeHarm
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.namespaces import in_pods
@@ -21,7 +22,6 @@ from ..netfilter.model import IPV4, IPV6
 from ..node_state.parts.network import NETWORK, Network
 from ..node_state.state import NodeState
 from ..reconcile.all_rules import read_all_rules
-from ..reconcile.node_harm import BRIDGE, NodeHarm
 from ..trace.evaluate.connection import place_of
 from ..trace.evaluate.path import End, trace
 from ..trace.model.packets import NEW, Packets
