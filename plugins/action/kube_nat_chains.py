@@ -103,6 +103,6 @@ class ActionModule(ActionBase):
     def with_defaults_of_task(self, module: str, options: Options, variables: Variables) -> Options:
         """Return the options with the defaults that only a user's own task has. Raises ``AnsibleActionFail``."""
         values = {**options.values, **loop_options(self._task, module, options.values, variables.raw)}
-        if "refuse" not in values and values.get("state", "present") == "present":
+        if values.get("refuse", True) and values.get("state", "present") == "present":
             values["default_refusal"] = {"connection": server_of(self, variables)}
         return options._replace(values=values)

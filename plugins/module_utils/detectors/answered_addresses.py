@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from ..announcements.link_answer import LinkAnswer
 from ..announcements.link_answers import announced_now, ask_links
@@ -13,12 +13,12 @@ from ..cluster.input import cluster_objects
 from ..felix.floating_ips.objects import named_mappings
 from ..felix.floating_ips.old_nodes import with_old_nodes
 from ..felix.options import FloatingIPOptions
-from ..netfilter.errors import NetfilterError
+from ..harms.harm import Harm, HarmKind, Risk
 from ..netfilter.nftables.own_table import EGRESS_MODULE, announced_in, part_of
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.own_table.dataplane import OwnTablePlan
-from ..reconcile.states import ModuleOptions
+from ..reconcile.states import RunOptions
 
 #: Each takes a second. In that time, the same task can withdraw the address on its old node.
 _ATTEMPTS = 5
@@ -38,8 +38,8 @@ def answers_for_verdict(planned: NodeState, floating_ips: Iterable[str],
     return _with_moved_pods(planned, ask_links(planned, floating_ips, desired), options)
 
 
-def refuse_answered(options: ModuleOptions, plans: Sequence[object], context: RunContext) -> None:
-    """Raise ``NetfilterError`` if a user's task must not begin to announce an address.
+def answered_addresses(plans: Sequence[object], context: RunContext) -> Iterator[Harm]:
+    """Yield the addresses that a user's task would begin to announce beside another machine.
 
     A task does not know what it does on other nodes. If the pod of a mapping has come here from the Node that answers,
     that Node serves nobody, so this is only a warning.
@@ -48,17 +48,16 @@ def refuse_answered(options: ModuleOptions, plans: Sequence[object], context: Ru
                  for place in plan.announcements.beginning]
     if not (addresses and context.node.is_live):
         return
-    taken = _still_taken(context.node, addresses, 1 if options.check_mode else _ATTEMPTS)
-    for answer in _with_moved_pods(context.node, taken, options):
+    taken = _still_taken(context.node, addresses, 1 if context.options.check_mode else _ATTEMPTS)
+    for answer in _with_moved_pods(context.node, taken, context.options):
         if machines := [mac for mac in answer.others or () if mac not in answer.old_nodes]:
-            reason = f"{answer.address} cannot be announced, because {', '.join(machines)} already answers for it"
-            raise NetfilterError(f"{reason} on {answer.link}. Nothing was written. Free the address first. If this is "
-                                 "intended, give the task refuse: []")
-        if answer.error:
-            raise NetfilterError(f"{answer.error}. Nothing was written. To announce without that, give the task "
-                                 "refuse: []")
-        context.warnings.append(f"the Node {', '.join(sorted(answer.old_nodes.values()))} still answers for "
-                                f"{answer.address}, although its pod is here. Run the task there, too")
+            yield Harm(HarmKind.ANSWERED, answer.address, f"{answer.address} cannot be announced, because "
+                       f"{', '.join(machines)} already answers for it on {answer.link}. Free the address first")
+        elif answer.error:
+            yield Harm(HarmKind.ANSWERED, answer.address, answer.error, risk=Risk.UNKNOWN)
+        else:
+            context.warnings.append(f"the Node {', '.join(sorted(answer.old_nodes.values()))} still answers for "
+                                    f"{answer.address}, although its pod is here. Run the task there, too")
 
 
 def _still_taken(node: NodeState, addresses: Sequence[str], attempts: int) -> list[LinkAnswer]:
@@ -71,7 +70,7 @@ def _still_taken(node: NodeState, addresses: Sequence[str], attempts: int) -> li
     return taken
 
 
-def _with_moved_pods(node: NodeState, answers: Sequence[LinkAnswer], options: ModuleOptions) -> list[LinkAnswer]:
+def _with_moved_pods(node: NodeState, answers: Sequence[LinkAnswer], options: RunOptions | None) -> list[LinkAnswer]:
     if not (isinstance(options, FloatingIPOptions) and any(answer.begins and answer.others for answer in answers)):
         return list(answers)
     named = {mapping.external.text for mapping in named_mappings(options.mappings or (), [])}

@@ -1,20 +1,19 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""What a user's task refuses unless it sets ``refuse``: to lock Ansible out, and to block the pods.
+"""Finds out from the rules, without a trace, whether a plan blocks pods. That costs little with any number of Services.
 
-A task replaces the earlier list of its module, so to remove an entry is never refused here. Pods are blocked by a new
-range in which the node drops packets, or by a floating IP that takes a pod's own address. Both are read from the rules
-without a trace, so the check costs little with any number of Services.
+Pods are blocked by a new range in which the node drops packets, or by a floating IP that takes a pod's own address.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from functools import cache
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
 
 from ..felix.address_names import shown_entries
+from ..harms.cause import Cause
+from ..harms.harm import Harm, HarmKind, Risk
 from ..kube_proxy.nftables.current import service_ranges
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..netfilter.errors import NetfilterError
@@ -22,7 +21,6 @@ from ..netfilter.kernel.routes import MAIN_TABLE
 from ..netfilter.nftables.model import NftTable
 from ..node_state.parts.network import NETWORK, Network
 from ..reconcile.context import RunContext
-from ..reconcile.dataplane import RunPlan
 from ..reconcile.node_rules import nftables_tables
 from ..reconcile.outlook_fields import BLOCKED_RANGES, FLOATING_IPS
 from ..reconcile.traffic import known_pods, tracked_hosts
@@ -34,31 +32,23 @@ from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import Ranges, contains, intersect, single, subtract, union
 from ..trace.model.values import network_ranges
-from .lockout import find_lockouts
 
 #: The sets with the pools of pods. The set of masqueraded pools can also have those of load balancers.
 _POD_POOLS = [name for name in ALL_POOLS if name not in MASQUERADED_POOLS]
 
 
-def refuse_harm(plan: RunPlan, context: RunContext) -> None:
-    """Raise ``NetfilterError`` if a plan locks Ansible out or blocks pods."""
-    if not context.node.is_live:
-        return
-    connection = (context.options.default_refusal or {}).get("connection")
-    rules_changes = cache(lambda: list(plan.rules_changes()))
-    with context.timer.phase("traffic"):
-        harms = find_lockouts(rules_changes, plan.service_of, context.node, connection)[1] if connection else []
-        try:
-            for change in rules_changes():
-                harms += [*_blocking_ranges(change, context), *_taken_pods(change, context)]
-        except NetfilterError as error:
-            harms.append(f"whether the change blocks the pods is unknown: {error}")
-    if harms:
-        raise NetfilterError(f"{harms[0]}. Nothing was written. If this is intended, give the task refuse: []")
+def blocked_pods(rules_changes: Callable[[], Iterable[RulesChange]], context: RunContext) -> list[Harm]:
+    """Return the harms of a plan on a live node."""
+    try:
+        return [harm for change in rules_changes()
+                for harm in (*_blocking_ranges(change, context), *_taken_pods(change, context))]
+    except NetfilterError as error:
+        return [Harm(HarmKind.BLOCKED_PODS, "", f"whether the change blocks the pods is unknown: {error}", Cause.EDIT,
+                     Risk.UNKNOWN)]
 
 
-def _blocking_ranges(change: RulesChange, context: RunContext) -> Iterator[str]:
-    """Yield a message for the first range that begins to block pods, or a host that they need."""
+def _blocking_ranges(change: RulesChange, context: RunContext) -> Iterator[Harm]:
+    """Yield the first range that begins to block pods, or a host that they need."""
     blocked_before = union(_blocked_ranges(change.before).values())
     new_ranges = {text: rest for text, addresses in _blocked_ranges(change.after).items()
                   if (rest := subtract(addresses, blocked_before))}
@@ -71,7 +61,8 @@ def _blocking_ranges(change: RulesChange, context: RunContext) -> Iterator[str]:
                             _other_hosts(change.after, context, list(new_ranges), searched)):
         if lost := intersect(searched, used):
             text = min(text for text, addresses in new_ranges.items() if contains(addresses, lost[0]))
-            yield f"the range {text} would block the pods: it has {name.format(change.after.address_text(lost[0]))}"
+            yield Harm(HarmKind.BLOCKED_PODS, text, f"the range {text} would block the pods", Cause.EDIT,
+                       evidence=f"it has {name.format(change.after.address_text(lost[0]))}")
             return
 
 
@@ -128,13 +119,14 @@ def _on_bridges(network: Network, around: Surroundings) -> Ranges:
     return subtract(on_bridges, around.networks)
 
 
-def _taken_pods(change: RulesChange, context: RunContext) -> Sequence[str]:
-    """Return a message for each new floating IP that is the address of a pod, as if its two addresses were swapped."""
+def _taken_pods(change: RulesChange, context: RunContext) -> list[Harm]:
+    """Return a harm for each new floating IP that is the address of a pod, as if its two addresses were swapped."""
     before, after = (shown_entries(rules)[FLOATING_IPS] for rules in (change.before, change.after))
     if after.keys() <= before.keys():
         return []
     pods = Surroundings.of(context.node.read(NETWORK), change.after.family).own_pods
     # Felix gives a floating IP a route to its pod, so that it looks like a pod itself.
-    return [f"the floating IP {external} would block the pod that has this address, and lead to {internal} instead"
+    return [Harm(HarmKind.BLOCKED_PODS, external, f"the floating IP {external} would block the pod that has this "
+                 f"address, and lead to {internal} instead", Cause.EDIT)
             for external, internal in after.items() if external not in before
             and intersect(network_ranges(external), pods) and not intersect(network_ranges(internal), pods)]

@@ -12,8 +12,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 
-from ..harms.harm import BRIDGE, NodeHarm
+from ..harms.cause import Cause
+from ..harms.harm import Harm, HarmKind, Risk
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.namespaces import in_pods
@@ -36,9 +38,9 @@ _SOME_NETWORK = {IPV4: "198.18.0.1/24", IPV6: "2001:db8::1/64"}
 _LINK_LOCAL = network_ranges("fe80::/10")
 
 
-def cut_bridges(node: NodeState, switched_values: Sequence[str]) -> list[NodeHarm]:
+def cut_bridges(node: NodeState, switched_values: Sequence[str]) -> list[Harm]:
     """Return their harms. ``switched_values``: the values of the sysctls that the run replaces; empty if missing."""
-    network, found = node.read(NETWORK), dict[str, NodeHarm]()
+    network, found = node.read(NETWORK), dict[str, Harm]()
     ports = Counter(link.master for link in network.links.values() if not link.is_down)
     for family, sysctl in _SYSCTLS.items():
         if network.sysctls.get(sysctl) not in switched_values or family not in node.families():
@@ -50,18 +52,19 @@ def cut_bridges(node: NodeState, switched_values: Sequence[str]) -> list[NodeHar
     return list(found.values())
 
 
-def _cut(node: NodeState, network: Network, name: str, family: str) -> NodeHarm | None:
+def _cut(node: NodeState, network: Network, name: str, family: str) -> Harm | None:
+    harm = partial(Harm, HarmKind.BRIDGE, name, cause=Cause.EDIT)
     try:
         stops = _stops(node, network, name, family)
     except NetfilterError as error:
-        return NodeHarm(BRIDGE, name, f"and its effect on the bridge is unknown: {one_line(error)}", is_certain=False)
+        return harm(f"and its effect on the bridge is unknown: {one_line(error)}", risk=Risk.UNKNOWN)
     if not stops:
         return None
     verdict, branch = min(stops, key=lambda end: end.verdict == UNKNOWN)
     place = place_of(next(step for step in reversed(branch.all_steps()) if not step.mismatch))
     if verdict == UNKNOWN:
-        return NodeHarm(BRIDGE, name, f"and {place} may then stop connections within the bridge", is_certain=False)
-    return NodeHarm(BRIDGE, name, f"and {place} then stops connections within the bridge. Accept them in FORWARD first")
+        return harm(f"and {place} may then stop connections within the bridge", risk=Risk.UNKNOWN)
+    return harm(f"and {place} then stops connections within the bridge. Accept them in FORWARD first")
 
 
 def _stops(node: NodeState, network: Network, name: str, family: str) -> list[End]:

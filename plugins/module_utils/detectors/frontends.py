@@ -8,10 +8,10 @@ from __future__ import annotations
 import hashlib
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from ipaddress import ip_address
 
-from ..harms.harm import BLOCKED_CLIENTS, EXTERNAL_IP, NodeHarm
+from ..harms.cause import Cause
+from ..harms.harm import Harm, HarmKind, Risk
 from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.ipvs import join_port
@@ -29,17 +29,17 @@ from ..trace.model.ranges import contains, only, subtract, union
 
 #: The modules that have frontends, each with the nftables tables that it must know whole.
 TABLES_OF_FRONTENDS = {"kube_nat_chains": ("kube-proxy",), "floating_ip": ("kube-proxy", "calico")}
+_SUBJECT = HarmKind.BLOCKED_CLIENTS.value
 _REMEDY = "To keep them out, give these ports an entry in node_ingress"
 
 
 def frontend_harms(module: str, plans: Sequence[DataplanePlan], context: RunContext,
-                   of_filter: Sequence[DataplanePlan]) -> list[NodeHarm]:
+                   of_filter: Sequence[DataplanePlan]) -> list[Harm]:
     """Return the harms of a module's plans. ``of_filter``: those of ``ingress_filter``, which is written first."""
     if module not in TABLES_OF_FRONTENDS or context.options.state != "present" or not any(plans):
         return []
-    harms: list[NodeHarm] = []
-    # The comparison of traffic reads the same rules, and reports its failure.
-    with suppress(NetfilterError):
+    harms: list[Harm] = []
+    try:
         joint = JointChange(context.node, TABLES_OF_FRONTENDS[module])
         for plan in (*of_filter, *plans):
             joint.follow(plan)
@@ -48,22 +48,26 @@ def frontend_harms(module: str, plans: Sequence[DataplanePlan], context: RunCont
             harms += _admitted_clients(with_surroundings(filtered, context.node))
         for change in joint.changes if context.node.is_live else ():
             harms += _taken_from_hosts(change)
+    except NetfilterError as error:
+        # The comparison of traffic reads the same rules, and its gap has the cause.
+        harms.append(Harm(HarmKind.BLOCKED_CLIENTS, _SUBJECT, "it is unknown which clients the new frontends get: "
+                          f"{one_line(error)}", None, Risk.UNKNOWN))
     return harms
 
 
-def _admitted_clients(change: RulesChange) -> Iterator[NodeHarm]:
+def _admitted_clients(change: RulesChange) -> Iterator[Harm]:
     blocks, unfinished = new_bypasses(change)
     if blocks:
         more = f" (and {len(blocks) - 1} more)" if blocks[1:] else ""
         identity = hashlib.sha256("\n".join(sorted(blocks)).encode(errors="replace")).hexdigest()
-        yield NodeHarm(BLOCKED_CLIENTS, BLOCKED_CLIENTS,
-                       f"this run lets clients in that are blocked by {min(blocks)}{more}. {_REMEDY}", identity)
+        yield Harm(HarmKind.BLOCKED_CLIENTS, _SUBJECT, f"this run lets clients in that are blocked by {min(blocks)}"
+                   f"{more}. {_REMEDY}", Cause.BLOCKED_CLIENT, identity=identity)
     elif unfinished:
-        yield NodeHarm(BLOCKED_CLIENTS, BLOCKED_CLIENTS, "this run may let clients in that the firewall blocks: "
-                       f"{one_line(unfinished)}", is_certain=False)
+        yield Harm(HarmKind.BLOCKED_CLIENTS, _SUBJECT, "this run may let clients in that the firewall blocks: "
+                   f"{one_line(unfinished)}", Cause.BLOCKED_CLIENT, Risk.UNKNOWN)
 
 
-def _taken_from_hosts(change: RulesChange) -> Iterator[NodeHarm]:
+def _taken_from_hosts(change: RulesChange) -> Iterator[Harm]:
     """Yield the new external IPs at which another host answers tracked connections, also one outside the run.
 
     On a node without rules, that can be a node which serves the same Service, so such a node has none.
@@ -81,8 +85,8 @@ def _taken_from_hosts(change: RulesChange) -> Iterator[NodeHarm]:
         is_new = services and contains(outside, address) and not has_own_rule(before, destination.packets)
         if is_new and _is_answered(before.family, protocol, frontend):
             taken = f"{join_port(*frontend)}/{describe_protocol(destination.protocol)}"
-            yield NodeHarm(EXTERNAL_IP, services[0], f"its external IP takes {taken} from another host, which answers "
-                           "connections there", taken)
+            yield Harm(HarmKind.EXTERNAL_IP, services[0], f"its external IP takes {taken} from another host, which "
+                       "answers connections there", Cause.CLAIM, identity=taken)
 
 
 def _is_answered(family: str, protocol: int, frontend: tuple[str, int]) -> bool:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""What a run of ``ingress_filter`` refuses itself, and what its result tells the verdict and the summary."""
+"""Finds the harms of a plan of ``ingress_filter``, and what its result tells the summary."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, cast
 
 from ..agent.last_rules import last_params
-from ..harms.harm import HARMS
+from ..harms.harm import Harm, HarmKind, add_harms
 from ..ingress.edits import IngressEdit
 from ..ingress.entries import read_entries, rules_in_family
 from ..netfilter.errors import NetfilterError
@@ -24,38 +24,31 @@ from ..reconcile.dataplane import RunPlan
 from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.result import INGRESS_EDITS, JOINING_NODES
 from ..trace.compare.admission import port_key
-from ..trace.compare.effects import LOSSES, Effect
 from ..trace.model.ranges import contains
 from ..trace.model.values import address_number, protocol_number
 from .lockout import ssh_session
 
 
-def refuse_harm(plan: RunPlan, context: RunContext, is_own_task: bool) -> None:
-    """Raise ``NetfilterError`` if a plan locks Ansible out, or has a harm that a user's task refuses."""
-    options, edit = context.options, _edit(plan, context)
-    connection = options.keep_reachable or (options.default_refusal or {}).get("connection")
-    if context.node.is_live and (lockout := _of_session(edit, context.node, connection)):
-        raise NetfilterError(f"{lockout}. Afterwards, only a console could undo that, so nothing was written. Add that "
-                             "address to the key allow of this entry, or take the port out of it")
-    refused = {*(options.refuse or ())} if is_own_task else set()
-    harms = edit.openings() if options.default_refusal is not None or refused & {LOSSES, Effect.UNBLOCKED} else []
-    harms += edit.losses() if refused & {LOSSES, Effect.DROPPED} else []
-    if harms:
-        raise NetfilterError(f"ingress entry {harms[0].subject}: {harms[0].text}. Nothing was written. If this is "
-                             "intended, give the task refuse: []")
+def ingress_lockouts(edit: IngressEdit, node: NodeState, connection: Mapping[str, Any] | None) -> list[Harm]:
+    """Return the harm if an edit locks Ansible out. It has no subject, so no name accepts it."""
+    reason = _of_session(edit, node, connection) if node.is_live else ""
+    return [Harm(HarmKind.LOCKOUT, "", reason)] if reason else []
 
 
 def reviewed_fields(plan: RunPlan, context: RunContext) -> dict[str, Any]:
     """Return the fields that the result of a check has about the edits."""
-    edit = _edit(plan, context)
+    edit = edit_of(plan, context)
     harms, texts = [*edit.openings(), *edit.losses()], defaultdict(list)
     for harm in harms:
         texts[harm.subject].append(harm.text)
-    return {INGRESS_EDITS: [{**one._asdict(), "harms": texts[one.entry]} for one in edit.edits()],
-            HARMS: list(map(list, harms)), JOINING_NODES: edit.joining_nodes()}
+    fields = {INGRESS_EDITS: [{**one._asdict(), "harms": texts[one.entry]} for one in edit.edits()],
+              JOINING_NODES: edit.joining_nodes()}
+    add_harms(fields, harms)
+    return fields
 
 
-def _edit(plan: RunPlan, context: RunContext) -> IngressEdit:
+def edit_of(plan: RunPlan, context: RunContext) -> IngressEdit:
+    """Return what a plan does to the entries of the kernel and to those of the last run."""
     last = {}
     with suppress(NetfilterError, ValueError):
         params = last_params(INGRESS_MODULE, context.options.state_dir) if context.node.is_live else {}

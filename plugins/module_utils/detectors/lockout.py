@@ -11,6 +11,8 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import Any, NamedTuple
 
+from ..harms.connections import read_traffic
+from ..harms.harm import Harm, HarmKind, Risk
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import list_flows
 from ..netfilter.kernel.process_tree import read_process
@@ -18,9 +20,6 @@ from ..netfilter.rules.addresses import family_of, parse_address
 from ..netfilter.sockets import Listener
 from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.state import NodeState
-from ..reconcile.context import RunContext
-from ..reconcile.dataplane import RunPlan
-from ..reconcile.result import UNKNOWN_LOCKOUT
 from ..reconcile.traffic import with_surroundings
 from ..trace.compare.affected import AffectedDestinations, Destination
 from ..trace.compare.traffic import RulesChange
@@ -30,44 +29,38 @@ from ..trace.model.values import network_ranges, protocol_number
 
 #: So many ancestors of a module are searched for its SSH session.
 _MOST_ANCESTORS = 30
+#: The subject of a lockout that can be neither shown nor ruled out.
+_UNKNOWN_LOCKOUT = "ansible-port"
 _RulesChanges = Callable[[], Iterable[RulesChange]]
 
 
-def check_lockout(plan: RunPlan, context: RunContext, connection: Mapping[str, Any]) -> dict[str, str]:
-    """Return a reason for each Service or floating IP that would lock Ansible out. ``connection``: the option.
-
-    If that is unknown, the subject is ``UNKNOWN_LOCKOUT``. Outside of check mode, raises ``NetfilterError`` instead.
-    """
-    reasons, texts = find_lockouts(plan.rules_changes, plan.service_of, context.node, connection, has_verdict=True)
-    if reasons and not context.options.check_mode:
-        raise NetfilterError(f"{texts[0]}, so this module has written nothing. If this is intended, add "
-                             f"{' and '.join(reasons)} to nodenet_accept")
-    context.warnings += texts
-    return reasons
-
-
 def find_lockouts(rules_changes: _RulesChanges, service_of: Callable[[str], str], node: NodeState,
-                  connection: Mapping[str, Any], has_verdict: bool = False) -> tuple[dict[str, str], list[str]]:
-    """Return the result of :func:`check_lockout`, and a message for each of its items.
+                  connection: Mapping[str, Any], has_verdict: bool = False) -> list[Harm]:
+    """Return a harm for each Service or floating IP that would lock Ansible out. ``connection``: its host and port.
 
     ``has_verdict``: one follows for all hosts, and decides whether a floating IP may have an added address.
     """
     listeners = _listeners_of_ansible(node, connection)
     if not listeners:
-        return {}, []
+        return []
     from ..trace.compare.row_fields import traffic_of
 
-    traffic = traffic_of((_to_listeners(with_surroundings(change, node), listeners, has_verdict)
-                          for change in rules_changes()), service_of)
+    traffic = read_traffic(traffic_of((_to_listeners(with_surroundings(change, node), listeners, has_verdict)
+                                       for change in rules_changes()), service_of))
     port = f"port {listeners[0].port}, on which Ansible reaches the node"
-    reasons = {subject: f"takes over {port}" for change in traffic["changes"] if change.get("host_ports")
-               for subject in change.get("entries") or [change["service"].partition(":")[0]
-                                                        or change.get("floating_ip") or change["subject"]]}
-    texts = [f"{subject} {reason}. Afterwards, only a console could undo that" for subject, reason in reasons.items()]
-    if not traffic["complete"] and _may_concern(rules_changes, listeners):
-        reasons[UNKNOWN_LOCKOUT] = f"the change may take over {port}"
-        texts.append(f"{reasons[UNKNOWN_LOCKOUT]}. Its effect is unknown ({traffic['unfinished']})")
-    return reasons, texts
+    subjects = dict.fromkeys(subject for change in traffic.changes if change.host_ports for subject in change.causes)
+    harms = [Harm(HarmKind.LOCKOUT, subject, f"takes over {port}") for subject in subjects]
+    if traffic.unfinished and _may_concern(rules_changes, listeners):
+        harms.append(Harm(HarmKind.LOCKOUT, _UNKNOWN_LOCKOUT, f"the change may take over {port}", risk=Risk.UNKNOWN,
+                          evidence=traffic.unfinished))
+    return harms
+
+
+def lockout_text(harm: Harm) -> str:
+    """Return the sentences about a lockout."""
+    if not harm.is_certain:
+        return f"{harm.reason}. Its effect is unknown: {harm.evidence}"
+    return f"{harm.subject} {harm.reason}. Afterwards, only a console could undo that".lstrip()
 
 
 def _may_concern(rules_changes: _RulesChanges, listeners: list[Listener]) -> bool:

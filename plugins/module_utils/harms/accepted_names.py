@@ -22,10 +22,10 @@ from fnmatch import fnmatchcase
 from ipaddress import ip_network
 from typing import NamedTuple
 
-from ...plugin_utils.common.report.traffic import Change
 from ..netfilter.nftables.egress_rules import source_name_of
 from ..trace.compare.effects import STOPS, Effect
 from ..trace.compare.kinds import FrontendChange
+from .connections import Change
 
 _is_name = re.compile(r"[\w./:-]+").fullmatch
 _is_plain = re.compile(r"[\w./:@+-]+").fullmatch

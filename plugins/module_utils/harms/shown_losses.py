@@ -5,22 +5,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
 
-from ...plugin_utils.common.report.traffic import PLAN, Change, Traffic, add_traffic, read_traffic
-
-Result = Mapping[str, Any]
-
-
-def node_traffic(results: Mapping[str, Result], outlook: Result | None) -> Traffic:
-    """Return what the modules of a node change together. ``results``: theirs in check mode, by module."""
-    return total_traffic((outlook or {}).get("traffic"), [result.get("traffic") for result in results.values()])
-
-
-def total_traffic(joint: Result | None, of_modules: Sequence[Result | None]) -> Traffic:
-    """Return the same from the fields ``traffic``: that of all modules together if there is one, or else theirs."""
-    return add_traffic([read_traffic(field) for field in ([joint] if joint else of_modules) if field], PLAN)
+from .connections import Change, Traffic
 
 
 def loss_keys(traffic: Traffic, moved: Collection[str] = ()) -> list[str]:
@@ -53,7 +41,7 @@ class ShownLosses(NamedTuple):
         yield from (change.text for change in traffic.known_changes
                     if change.after_move_of(movable).is_loss and not self.has(change))
         if not (self.keys and is_as_planned):
-            yield from _unknown_losses(traffic)
+            yield from traffic.gaps
 
     def has(self, change: Change) -> bool:
         """Return whether the plan has shown these lost connections.
@@ -61,8 +49,3 @@ class ShownLosses(NamedTuple):
         A loss that only tracked connections show makes no plan invalid. The gate refuses it unless it is accepted.
         """
         return change.is_only_tracked or all(key in self.keys for key in _keys(change))
-
-
-def _unknown_losses(traffic: Traffic) -> Sequence[str]:
-    unlisted = "more lost connections than a plan can list" if traffic.unlisted_losses else ""
-    return [text for text in (unlisted, traffic.unfinished) if text]

@@ -15,10 +15,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 from typing import NamedTuple
 
-from ..harms.harm import KEPT_OUT, OPENED, NodeHarm
+from ..harms.cause import Cause
+from ..harms.harm import Harm, HarmKind, Risk
 from ..messages import first_names, one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import working_paths
@@ -30,6 +31,7 @@ from ..netfilter.nftables.plan import TablePlan
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..trace.compare.admission import Admission, Meeting, meetings, port_key, ports_by_protocol
+from ..trace.compare.effects import LOSSES, Effect
 from ..trace.model.describe import describe_ports, describe_protocol, networks
 from ..trace.model.host import Addresses, Host
 from ..trace.model.ranges import ANY, Ranges, contains, single, subtract, union
@@ -38,6 +40,9 @@ from ..trace.model.values import address_number, network_ranges
 #: The time limit for reading the tracked connections.
 _FLOW_SECONDS = 30
 _ONLY_INSIDE = "only pods and nodes"
+
+_opened = partial(Harm, HarmKind.OPENED, cause=Cause.EDIT, refused_by=(LOSSES, Effect.UNBLOCKED.value))
+_kept_out = partial(Harm, HarmKind.KEPT_OUT, cause=Cause.IN_USE, refused_by=(LOSSES, Effect.DROPPED.value))
 
 
 class EntryEdit(NamedTuple):
@@ -132,7 +137,7 @@ class IngressEdit:
             _by_name(rules for own in self.families for rules in getattr(own, side))
             for side in ("last", "new", "present"))
 
-    def openings(self) -> list[NodeHarm]:
+    def openings(self) -> list[Harm]:
         """Return a harm for each entry that is removed, or whose ports more clients reach."""
         gained: dict[str, list[tuple[FamilyEdit, Meeting, Ranges]]] = defaultdict(list)
         replaced: set[str] = set()
@@ -141,14 +146,14 @@ class IngressEdit:
                             if pair.after.name and pair.after.name not in self._last)
             for pair, clients in own.differences(own.edited, gains=True):
                 gained[pair.before.name].append((own, pair, clients))
-        harms = [NodeHarm(OPENED, name, f"the edit lets in {_clients_at(parts)}", _digest(
+        harms = [_opened(name, f"the edit lets in {_clients_at(parts)}", identity=_digest(
             [(own.host.family, pair.after.name, pair.ports, pair.after.clients) for own, pair, _clients in parts]))
             for name, parts in gained.items()]
         replaced.update(gained)
-        return harms + [NodeHarm(OPENED, name, "the edit removes this entry, so later ones decide about its ports")
+        return harms + [_opened(name, "the edit removes this entry, so later ones decide about its ports")
                         for name in self._last if name not in self._new and name not in replaced]
 
-    def losses(self) -> list[NodeHarm]:
+    def losses(self) -> list[Harm]:
         """Return a harm for each entry that begins to keep out a client with a tracked connection."""
         clients: dict[str, list[str]] = defaultdict(list)
         for own in (own for own in self.families if own.may_close):
@@ -157,9 +162,9 @@ class IngressEdit:
                     if entry := own.newly_kept_out(own.intended, client, address, key):
                         clients[entry] += own.names(single(client))
             except NetfilterError as error:
-                return [NodeHarm(KEPT_OUT, name, "it may keep out clients that use its ports: " + one_line(error),
-                                 is_certain=False) for name in self.closing_entries() or self._new]
-        return [NodeHarm(KEPT_OUT, name, "it keeps out clients that use its ports", _digest(
+                return [_kept_out(name, "it may keep out clients that use its ports: " + one_line(error),
+                                  risk=Risk.UNKNOWN) for name in self.closing_entries() or self._new]
+        return [_kept_out(name, "it keeps out clients that use its ports", identity=_digest(
             [(rule.address, rule.allow) for rule in self._new[name]]), evidence=first_names(list(dict.fromkeys(texts))))
             for name, texts in clients.items()]
 

@@ -110,8 +110,8 @@ class RunContext:
         self.has_verdict = False
         #: If a role asks for it, ``detect`` puts here what the node tells new nodes about kube-proxy's options.
         self.offer: dict[str, Any] = {}
-        #: The fields of the result about the edits of ingress entries.
-        self.reviewed: Mapping[str, Any] = {}
+        #: The fields of the result about the harms of the plan, and the edits of ingress entries.
+        self.reviewed: dict[str, Any] = {}
         self._rules: list[CurrentRules] | None = None
 
     def with_options(self, changes: Mapping[str, Any]) -> RunContext:

@@ -30,7 +30,7 @@ from .flow_cleanup import (
 from .last_translations import LastTranslations
 from .owner import PROXY_CHOICE, ProgramSearch, owner_of
 from .result import OTHER_PROGRAM, RunResult, describe_flows
-from .traffic import ALL_DESTINATIONS, check_traffic, traffic_on
+from .traffic import traffic_on
 
 STALE_FLOWS = Code("stale-flows", DRIFT, "flows use removed endpoints",
                    "Review and write again, which deletes the flows")
@@ -57,11 +57,6 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
         # This also ensures, before anything is written, that the flows of this node can be read.
         flows = _flows_before_write(plan, stale, context)
         flow_count = len(flows)
-    if options.refuse and plan:
-        with timer.phase("traffic"):
-            check_traffic(traffic_on(context.node, plan.rules_changes(), plan.service_of, ALL_DESTINATIONS),
-                          options.refuse)
-    lockouts = _lockouts(plan, context)
     changed = bool(plan) or flow_count > 0
 
     def summarize() -> RunResult:
@@ -72,7 +67,7 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
                 return result
             differences = plan.differences() if plan else Differences(
                 cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows lead to removed endpoints"))
-        result = result._replace(differences=differences, lockouts=lockouts)
+        result = result._replace(differences=differences)
         return with_traffic(result, own_traffic(plan, context), context) if context.with_traffic else result
 
     writes = changed and not options.check_mode
@@ -81,6 +76,9 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
         warning = about_others(owner.programs, _advice(context))
         if writes:
             raise NetfilterError(warning.evidence)
+        # A task that only compares the rules of another program is judged only if it asks for that.
+        if options.refuse or options.keep_reachable:
+            context.check_harm(plan, context)
         context.warnings.append(warning)
         return summarize()._replace(obstacle=warning.evidence if changed else "")
     context.check_harm(plan, context)
@@ -97,16 +95,6 @@ def reconcile(plan: RunPlan, other_programs: ProgramSearch, context: RunContext,
         deleted = _delete_stale_flows(stale, context.cleaned_flows)
         last.replace(planned)
     return result if context.counts_flows_first else result._replace(flow_count=deleted)
-
-
-def _lockouts(plan: RunPlan, context: RunContext) -> dict[str, str]:
-    options = context.options
-    if not (plan and options.keep_reachable and context.node.is_live and (options.check_mode or context.may_write)):
-        return {}
-    # A run without changes loads no code that compares traffic.
-    from ..detectors.lockout import check_lockout
-
-    return check_lockout(plan, context, options.keep_reachable)
 
 
 def own_traffic(plan: RunPlan, context: RunContext) -> TrafficEffects:

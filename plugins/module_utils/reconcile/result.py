@@ -28,12 +28,10 @@ SUMMARY = "summary"
 SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 #: And two more: ``RunResult.left_nodes``, and each warning about running programs with their names.
 LEFT_NODES, RUNNING_PROGRAMS = "nodenet_left_nodes", "nodenet_running_programs"
-#: And ``RunResult.removes_all`` and ``RunResult.lockouts``.
-REMOVES_ALL, LOCKOUTS = "nodenet_removes_all", "nodenet_lockouts"
+#: And ``RunResult.removes_all``, and the result of ``dropped_entries``.
+REMOVES_ALL, DROPPED = "nodenet_removes_all", "nodenet_dropped"
 #: And ``RunResult.obstacle``.
 OBSTACLE = "nodenet_obstacle"
-#: The subject of a lockout that can be neither shown nor ruled out.
-UNKNOWN_LOCKOUT = "ansible-port"
 #: In the steps of the roles and of apply: the floating IPs of a node before and after the run.
 HELD_ADDRESSES = "nodenet_held_addresses"
 #: And in check mode, the result of ``PlanSummary.own_sha256``.
@@ -104,8 +102,6 @@ class RunResult(NamedTuple):
     left_nodes: Mapping[str, bool] = {}
     #: In check mode: whether the module is to have no rules at all.
     removes_all: bool = False
-    #: In check mode: the result of ``check_lockout``.
-    lockouts: Mapping[str, str] = {}
     #: In check mode: the error with which a real run would fail, because another program manages the rules.
     obstacle: str = ""
     #: See ``HELD_ADDRESSES``.
@@ -158,7 +154,7 @@ class RunResult(NamedTuple):
         running = [[text_of(warning), list(warning.subject)] for warning in self.warnings
                    if isinstance(warning, Finding) and warning.code == OTHER_PROGRAM and warning.subject]
         fields = {SAME_OBJECTS: self.has_same_objects, LEFT_NODES: self.left_nodes, RUNNING_PROGRAMS: running,
-                  REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses, LOCKOUTS: self.lockouts,
+                  REMOVES_ALL: self.removes_all, HELD_ADDRESSES: self.held_addresses,
                   OLDER_OBJECTS: self.older_objects, LAST_STAMP: self.last_stamp, OBSTACLE: self.obstacle,
                   DESIRED_SHA256: self.desired_sha256, NAMED_PODS: self.named_pods,
                   SHA256_BESIDE_PODS: self.sha256_beside_pods, STARTS_POD_SERVICE: self.starts_pod_service}

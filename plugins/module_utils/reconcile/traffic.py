@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 
@@ -20,10 +20,9 @@ from ..node_state.parts.listeners import NODE_LISTENERS
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
 from ..trace.compare.chosen_sources import changes_choices
-from ..trace.compare.effects import LOSSES
 from ..trace.compare.pools import CALICO_TABLE, Pools
 from ..trace.compare.surroundings import Surroundings
-from ..trace.compare.traffic import KnownAddresses, RulesChange, TrafficEffects, unfinished_of
+from ..trace.compare.traffic import KnownAddresses, RulesChange, TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.limits import MOST_DESTINATIONS
 from ..trace.model.ranges import Ranges, contains, intersect, single, union
@@ -40,8 +39,6 @@ HAS_PROPOSED_PODS = "has proposed pods"
 RELEASED = "released floating IPs"
 #: The fact of a node state that has the address of each egress entry of the run, by its name.
 LISTED_EGRESS = "egress entries"
-#: How many changes an error message names.
-_MAX_TEXTS = 3
 #: The time limit for reading the tracked connections.
 _FLOW_SECONDS = 30
 
@@ -133,18 +130,3 @@ def _with_floating_ips(change: RulesChange, tables: Mapping[str, NftTable]) -> R
         return change
     before, after = (rules.with_tables({**rules.tables, **tables}) for rules in (change.before, change.after))
     return change._replace(before=before, after=after)
-
-
-def check_traffic(traffic: TrafficEffects, refuse: Sequence[str]) -> None:
-    """Raise ``NetfilterError`` if a plan has an effect that the option ``refuse`` names, or may have one."""
-    numbers = {**traffic["effects"], LOSSES: traffic["losses"]}
-    refused = {effect: numbers[effect] for effect in refuse if numbers.get(effect)}
-    if refused:
-        texts = [change["text"] for change in traffic["changes"]
-                 if not refused.keys().isdisjoint(change["effects"]) or (change["loss"] and LOSSES in refused)]
-        counts = ", ".join(f"{effect} {count}" for effect, count in refused.items())
-        raise NetfilterError(f"refuse: the plan has effects on connections that this option refuses ({counts}), so "
-                             f"nothing was written. {'; '.join(texts[:_MAX_TEXTS])}")
-    if not traffic["complete"]:
-        raise NetfilterError(f"refuse: {unfinished_of(traffic)}, so the plan may have effects that this option "
-                             "refuses. Nothing was written. Review the diff, and apply it without refuse.")

@@ -11,7 +11,7 @@ from typing import Any
 
 from ..agent.last_applied import MODULE_ORDER
 from ..finding import text_of
-from ..harms.harm import HARMS
+from ..harms.harm import add_harms
 from ..messages import printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
@@ -91,8 +91,7 @@ def find_cut_bridges(run: StepsRun) -> None:
             # On most nodes, the sysctls are on.
             from ..detectors.cut_bridges import cut_bridges
             from ..node_state.from_kernel import KernelState
-            run.results[step["name"]].setdefault(HARMS, []).extend(
-                map(list, cut_bridges(KernelState(read_only=True), values)))
+            add_harms(run.results[step["name"]], cut_bridges(KernelState(read_only=True), values))
 
 
 def _complete(run: StepsRun, outlook: StepResult | None) -> None:

@@ -23,7 +23,7 @@ from ..felix.detect.rules_on_node import in_nftables
 from ..felix.effects.records import EffectKind
 from ..felix.names import TABLE as CALICO_TABLE
 from ..finding import text_of
-from ..harms.harm import BLOCKED_CLIENTS, DROPPED, HARMS
+from ..harms.harm import Harm, HarmKind, add_harms
 from ..messages import first_names, printable
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
@@ -34,8 +34,8 @@ from ..reconcile.dataplane import RunPlan
 from ..reconcile.definition import ModuleDefinition
 from ..reconcile.drift import findings_of
 from ..reconcile.reconcile import with_traffic
-from ..reconcile.result import LEFT_OUT, OFFER, OWN_SHA256, RunResult
-from ..reconcile.run import is_in_own_table, run_plan
+from ..reconcile.result import DROPPED, LEFT_OUT, OFFER, OWN_SHA256, RunResult
+from ..reconcile.run import run_plan
 from ..reconcile.states import ModuleOptions
 from ..reconcile.traffic import with_surroundings
 from ..system.saved_firewall import saved_rule_warnings
@@ -76,11 +76,12 @@ class OpenResult:
                   for summary in (plan.summary() for plan in result.plans))
         with self.context.timer.phase("traffic"):
             harms = frontend_harms(module, result.plans, self.context, of_filter.result.plans if of_filter else ())
-        admits = any(harm.kind == BLOCKED_CLIENTS for harm in harms)
+        admits = any(harm.kind == HarmKind.BLOCKED_CLIENTS for harm in harms)
         warnings = [warning for warning in self.context.warnings if not (admits and isinstance(warning, BypassWarning))]
-        return {**result.to_json(findings_of(module, result)), **_controller_fields(self.context),
-                OWN_SHA256: "".join(hashes), HARMS: [*self.context.reviewed.get(HARMS, ()), *map(list, harms)],
-                WARNINGS: [printable(text_of(warning)) for warning in warnings]}
+        fields = {**result.to_json(findings_of(module, result)), **_controller_fields(self.context),
+                  OWN_SHA256: "".join(hashes), WARNINGS: [printable(text_of(warning)) for warning in warnings]}
+        add_harms(fields, harms)
+        return fields
 
     def _own_traffic(self) -> TrafficEffects:
         # A run without changes loads no code that compares traffic.
@@ -141,7 +142,8 @@ def run_once(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]
     context = RunContext(options, definition.tables, future_node)
     context.may_write, context.with_traffic = may_write, open_results is None
     context.has_verdict = open_results is not None
-    context.check_harm = partial(_refuse_harm, definition.name, options, open_results is None)
+    harms: list[Harm] = []
+    context.check_harm = partial(_check_plan, definition.name, harms)
     offer_last_rules(definition, options, context.node, is_step=open_results is not None)
     effects: dict[str, Any] = {}
     try:
@@ -154,6 +156,7 @@ def run_once(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]
         if open_results is None:
             effects = _entry_effects(definition.name, result, context)
         context.reviewed = _ingress_fields(definition.name, result, context)
+        add_harms(context.reviewed, harms)
         if options.state == "absent" and params.get("services"):
             from ..kube_proxy.unnamed_services import unnamed_removals
 
@@ -183,25 +186,14 @@ def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions
     return result
 
 
-def _refuse_harm(module: str, options: ModuleOptions, is_own_task: bool, plan: RunPlan, context: RunContext) -> None:
-    """Raise ``NetfilterError`` for what a user's task refuses. A role has the verdict for that."""
-    # After a flush, an edit can change only the stored list.
-    if module == INGRESS_MODULE and (plan or is_own_task):
-        from ..detectors import ingress as ingress_harms
-
-        ingress_harms.refuse_harm(plan, context, is_own_task)
-    if module == INGRESS_MODULE or not plan:
-        return
-    if options.default_refusal is not None:
+def _check_plan(module: str, harms: list[Harm], plan: RunPlan, context: RunContext) -> None:
+    """Raise ``NetfilterError`` if the gate refuses a plan. Add the harms for the verdict to the list."""
+    # After a flush, an edit of ingress entries can change only the stored list.
+    if plan or (module == INGRESS_MODULE and not context.has_verdict):
         # A run without changes loads no code that compares traffic.
-        from ..detectors.blocked_pods import refuse_harm
+        from .node_gate import check_plan
 
-        refuse_harm(plan, context)
-    own_plans = list(filter(is_in_own_table, [plan, *context.companion_plans]))
-    if is_own_task and any(own_plans) and (options.refuse is None or options.refuse):
-        from ..detectors.answered_addresses import refuse_answered
-
-        refuse_answered(options, own_plans, context)
+        harms[:] = check_plan(module, plan, context)
 
 
 def _ingress_fields(module: str, result: RunResult, context: RunContext) -> dict[str, Any]:

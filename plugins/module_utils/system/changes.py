@@ -11,7 +11,7 @@ import stat
 from collections.abc import Callable
 from typing import Any
 
-from ..harms.harm import HARMS, NodeHarm
+from ..harms.harm import Harm, add_harms
 from ..state_dir import read_text, write_atomically
 from ..stored.format import StateError
 from .end_state import ABSENT, END_STATE, HostItem, ItemKind
@@ -31,7 +31,7 @@ class SystemChanges:
         #: Sentences that the task shows.
         self.notes: list[str] = []
         #: What a check has found that the changes would break.
-        self.harms: list[NodeHarm] = []
+        self.harms: list[Harm] = []
         self._diffs: list[dict[str, str]] = []
         self._listed: list[SystemChange] = []
         self._items: list[HostItem] = []
@@ -41,8 +41,7 @@ class SystemChanges:
         result: dict[str, Any] = {"changed": self.changed, "notes": self.notes,
                                   SYSTEM_CHANGES: [list(change) for change in self._listed],
                                   END_STATE: [list(item) for item in self._items]}
-        if self.harms:
-            result[HARMS] = list(map(list, self.harms))
+        add_harms(result, self.harms)
         if with_diff and self._diffs:
             result["diff"] = self._diffs
         return result

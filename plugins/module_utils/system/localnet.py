@@ -11,9 +11,11 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any, NamedTuple
 
-from ..harms.harm import LOCALHOST_PORTS, NodeHarm
+from ..harms.cause import Cause
+from ..harms.harm import Harm, HarmKind, Risk
 from ..kube_proxy.detect.past_runs import PastRun
 from ..messages import first_names
 from ..netfilter.errors import NetfilterError
@@ -109,17 +111,17 @@ def reconcile_localnet(request: LocalnetRequest, rules: LoopbackRules, changes: 
         _switch(is_on, rules, changes)
 
 
-def _closed_ports() -> list[NodeHarm]:
+def _closed_ports() -> list[Harm]:
     """Return the harm if tracked connections go to localhost, and from there to an endpoint."""
+    harm = partial(Harm, HarmKind.LOCALHOST_PORTS, HarmKind.LOCALHOST_PORTS.value, cause=Cause.IN_USE)
     try:
         ports = sorted({path.port for path in working_paths(IPV4, time.monotonic() + _FLOW_SECONDS)
                         if path.destination >> 24 == _LOOPBACK != path.receiver >> 24})
     except NetfilterError as error:
-        return [NodeHarm(LOCALHOST_PORTS, LOCALHOST_PORTS, f"{_CLOSES}, and their use is unknown: {error}",
-                         is_certain=False)]
+        return [harm(f"{_CLOSES}, and their use is unknown: {error}", risk=Risk.UNKNOWN)]
     reason = (f"{_CLOSES}, although connections use {first_names(list(map(str, ports)))}. To keep them, set "
               "kube_nat_localhost_nodeports: true")
-    return [NodeHarm(LOCALHOST_PORTS, LOCALHOST_PORTS, reason)] if ports else []
+    return [harm(reason)] if ports else []
 
 
 def _warn_if_forced(request: LocalnetRequest, rules: LoopbackRules, warn: Callable[[str], None]) -> None:

@@ -11,9 +11,9 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ...module_utils.harms.gate import BY_CAUSE
 from ...module_utils.netfilter.rules.addresses import family_of
 from ...module_utils.trace.compare.effects import LOSSES
-from ..change.judge.gate_variables import BY_CAUSE
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
 from ..common.variables.settings import EGRESS, INGRESS

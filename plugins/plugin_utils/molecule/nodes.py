@@ -19,9 +19,10 @@ from ...module_utils.cluster.kinds import names_of_pods
 from ...module_utils.cluster.lenient import list_or_empty
 from ...module_utils.expectations.expectation import Expectation
 from ...module_utils.expectations.layout import is_within, valid_networks
+from ...module_utils.harms.gate import BY_CAUSE
 from ...module_utils.messages import short_repr
 from ...module_utils.pods.selection import selects
-from ..change.judge.gate_variables import BY_CAUSE, REFUSING, REPLACING
+from ..change.judge.gate_variables import REFUSING, REPLACING
 from ..common.cluster.host_nodes import NodeIndex
 from ..common.selection.destinations import Destination
 from ..common.selection.same_machines import machines_in, same_machine_warnings

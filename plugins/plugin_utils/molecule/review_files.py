@@ -13,8 +13,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ...module_utils.harms.harm import Risk
 from ...module_utils.messages import join_first, printable
-from ..change.judge.verdict import Risk
 from ..change.report.formats import headline_of
 from ..common.report.markdown import FOLD, UNFOLD, as_text, bullets, code_block
 from ..common.report.page.render import render_template

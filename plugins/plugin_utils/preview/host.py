@@ -14,6 +14,7 @@ from typing import Any
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
+from ...module_utils.harms.gate import BY_CAUSE, Gate
 from ...module_utils.kube_proxy.detect.cluster import node_addresses
 from ...module_utils.netfilter.errors import NetfilterError
 from ...module_utils.node_state.state import NodeState
@@ -22,7 +23,7 @@ from ...module_utils.reconcile.result import CAUSES
 from ...module_utils.review.preview import PreviewRequest, preview
 from ...module_utils.runs.arguments import ARGUMENTS
 from ...module_utils.trace.compare.effects import LOSSES, Effect
-from ..change.judge.gate_variables import BY_CAUSE, Gate
+from ..change.judge.gate_variables import gate_fields, gate_of
 from ..change.look.host_steps import HostSteps
 from ..change.role.steps import module_options
 from ..common.bundles.saves import find_node
@@ -99,7 +100,7 @@ class _PreviewHost:
         state, warnings = self._state(params)
         concerned = [name for name in params if _is_concerned(name, params[name], set(facts.changed_kinds))]
         files = [base64.b64encode(Path(self._folder, name).read_bytes()).decode() for name in OBJECT_FILES]
-        gate = Gate.of(self._with_defaults)
+        gate = gate_of(self._with_defaults)
         request = PreviewRequest(params, concerned, files, any(refused.values()) or bool(gate.refused),
                                  facts.empty_pools)
         response = (json.loads(json.dumps(preview(request, state))) if state
@@ -108,7 +109,7 @@ class _PreviewHost:
         if response.get("failed"):
             return dict.fromkeys(params, response)
         gate = self._gate(gate, refused, response["modules"])
-        results = {name: {**rewrite_messages(result, options[name].name_variables), **gate.as_fields()}
+        results = {name: {**rewrite_messages(result, options[name].name_variables), **gate_fields(gate)}
                    for name, result in response["modules"].items()}
         first = next(iter(results.values()))
         first["warnings"] += warnings

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ...module_utils.finding import OK
+from ...module_utils.harms.harm import Harm, Risk
 from ..change.judge.remarks import Remark, Remarks, read_remark
-from ..change.judge.verdict import Harm, Risk
 from ..change.report.entries import Entry, EntryKind
 from ..change.report.fleet import Fleet, read_fleet
 from ..change.report.refusal import harm_texts, refused_entries
@@ -126,8 +126,8 @@ class PreviewReport:
 
     def _refusal(self, harm: Harm) -> Refusal:
         text = next(harm_texts([harm]))
-        if harm.remark:
-            return Refusal(text, (harm.remark.file,), names_hosts=self._remarks[harm.remark] is None)
+        if remark := harm.finding_of(Remark):
+            return Refusal(text, (remark.file,), names_hosts=self._remarks[remark] is None)
         services = [change.service.partition(":")[0] for change in harm.connections]
         return Refusal(text, self._files([harm.subject, *services]))
 

@@ -11,9 +11,10 @@ import json
 from itertools import count
 from unittest.mock import patch
 
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import Risk
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet

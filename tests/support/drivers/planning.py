@@ -10,6 +10,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.expectations.expecta
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations.results import (
     ExpectationRequest,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
@@ -18,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     kube_nat_chains,
     service_loop_block,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import gate_fields
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_settings import (
     HostExpectations,
@@ -83,6 +84,6 @@ def changes_of(plan, host, gate, shown=None):
 def record_plan(plan, folder, host, gate):
     """Write the results of a ``NodePlan`` as ``read_fleet`` reads them."""
     for name, result in plan.results.items():
-        Recorder(str(folder), host, name).write({**gate.as_fields(name), **result})
+        Recorder(str(folder), host, name).write({**gate_fields(gate, name), **result})
     if plan.outlook:
         Recorder(str(folder), host, OUTLOOK).write(plan.outlook)

@@ -12,9 +12,10 @@ from pathlib import Path
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.without_rules import state_without_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.review.preview import PreviewRequest, preview
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import gate_fields
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.preview_variables import ManifestSources
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.host_remarks import host_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.input import PreviewInput
@@ -44,7 +45,8 @@ def previewed(folder, items, head=(), base=(), deleted=(), refuse=("losses",), m
         params = {name: {**_defaults(name), **given} for name in modules}
         request = PreviewRequest(params, modules, files, True, facts.empty_pools)
         response = json.loads(json.dumps(preview(request, state_without_rules(host, addresses))))
-        results = {name: {**result, **Gate(refuse, accept).as_fields()} for name, result in response["modules"].items()}
+        results = {name: {**result, **gate_fields(Gate(refuse, accept))}
+                   for name, result in response["modules"].items()}
         results[modules[0]][REMARKS] = host_remarks(facts, response)
         (folder / "results" / host).mkdir(parents=True, exist_ok=True)
         results["outlook"] = response.get("outlook") or {}

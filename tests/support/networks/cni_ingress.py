@@ -10,12 +10,13 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import EFFECTS, NodeEffects
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import KEPT_OUT, OPENED, harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import HarmKind, harms_in
 
 from support.generators.ingress_lists import Connection, Filter, FilterEntry
 from support.harness.node import Result
 from support.networks.cni_clients import CONNECTIONS, OWN, FilteredSite, keeping_out
 
+OPENED, KEPT_OUT = HarmKind.OPENED, HarmKind.KEPT_OUT
 INGRESS = "ingress_filter"
 #: Seconds after which a connection counts as dropped. A busy machine may need the longer times.
 _PATIENCE = (0.01, 0.3, 2)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import lost_groups
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.connections import read_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import loss_keys
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import (
@@ -19,7 +20,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import Wording, describe_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import complement, subtract, union
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import read_traffic
 
 SERVICES = "10.96.0.1 10.96.0.10 10.100.3.7 fd00:96::1 fd00:96::a"
 

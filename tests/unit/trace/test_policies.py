@@ -10,9 +10,10 @@ from itertools import product
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import address_names
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.connections import read_traffic
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate, refused_on_node
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.of_connections import gap_harm
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, CurrentSet, Table
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import MOST_STEPS, compare_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.row_fields import traffic_of
@@ -150,8 +151,10 @@ def test_a_comparison_ends_with_its_budget(monkeypatch):
     assert steps < 400
     assert (traffic["complete"], traffic["unfinished"]) == (False, "the budget of 300 steps is used up")
     monkeypatch.setattr(rows, "MOST_STEPS", 300)
-    with pytest.raises(NetfilterError, match=r"refuse: not all connections were compared \(the budget of 300 steps"):
-        check_traffic(traffic_of([rules], lambda _rule: ""), ["masqueraded"])
+    gate = Gate(["masqueraded"])
+    gaps = read_traffic(traffic_of([rules], lambda _rule: "")).gaps
+    [refused] = refused_on_node([gap_harm(gap, None, gate) for gap in gaps], gate)
+    assert refused.reason.startswith("not all connections were compared (the budget of 300 steps")
 
 
 def test_the_outside_is_compared_before_single_services():

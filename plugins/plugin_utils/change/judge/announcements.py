@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ....module_utils.announcements.fleet_answers import FleetAnswers
-from ....module_utils.harms.harm import ANSWERED, NodeHarm
+from ....module_utils.harms.harm import Harm, HarmKind, Risk
 from ...common.report.host_ranges import compact_hosts
 from .evidence import HostEvidence
 
@@ -18,17 +18,17 @@ def answers_of(hosts: Mapping[str, HostEvidence]) -> FleetAnswers:
     return FleetAnswers({host: evidence.link_answers for host, evidence in hosts.items()})
 
 
-def address_conflicts(hosts: Mapping[str, HostEvidence]) -> Iterator[tuple[str, NodeHarm]]:
-    """Yield each such host with its harm."""
+def address_conflicts(hosts: Mapping[str, HostEvidence]) -> Iterator[Harm]:
+    """Yield a harm for each such host."""
     fleet = answers_of(hosts)
     for host, answer in fleet.beginning():
         address, announcing, macs = answer.address, fleet.announcing(answer.address), fleet.staying(answer)
         if announcing[1:]:
-            yield host, NodeHarm(ANSWERED, address, f"{compact_hosts(announcing)} would each announce it")
+            yield Harm(HarmKind.ANSWERED, address, f"{compact_hosts(announcing)} would each announce it", hosts=(host,))
         elif macs:
             nodes = [answer.old_nodes[mac] for mac in macs if mac in answer.old_nodes]
             remedy = f"Include {compact_hosts(nodes)} in the run" if nodes else "Free the address first"
-            yield host, NodeHarm(ANSWERED, address, f"it cannot be announced, because {', '.join(macs)} already "
-                                 f"answers for it on {answer.link}. {remedy}")
+            yield Harm(HarmKind.ANSWERED, address, f"it cannot be announced, because {', '.join(macs)} already "
+                       f"answers for it on {answer.link}. {remedy}", hosts=(host,))
         elif answer.error:
-            yield host, NodeHarm(ANSWERED, address, answer.error, is_certain=False)
+            yield Harm(HarmKind.ANSWERED, address, answer.error, risk=Risk.UNKNOWN, hosts=(host,))

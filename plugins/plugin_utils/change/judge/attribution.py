@@ -19,6 +19,7 @@ from ipaddress import ip_network
 from itertools import product
 
 from ....module_utils.harms.cause import Cause, worst
+from ....module_utils.harms.connections import Change
 from ....module_utils.reconcile.outlook_fields import (
     BLOCKED_RANGES,
     DRIFT,
@@ -34,7 +35,6 @@ from ....module_utils.reconcile.outlook_fields import (
 from ....module_utils.trace.compare.kinds import Failure, FrontendChange, PodPlace
 from ....module_utils.trace.compare.traffic import NO_ENDPOINTS
 from ....module_utils.trace.model.describe import LOCALHOST
-from ...common.report.traffic import Change
 from ...common.variables.settings import KUBE_PROXY
 from .entry_effects import EffectCause, MissingEffect
 from .evidence import HostEvidence

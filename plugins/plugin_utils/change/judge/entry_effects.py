@@ -19,13 +19,13 @@ from typing import NamedTuple
 
 from ....module_utils.felix.effects.records import EffectKind, EffectState, EntryEffect, PodStop
 from ....module_utils.felix.effects.shared_addresses import misplaced_addresses, shared_addresses
+from ....module_utils.harms.connections import Change
 from ....module_utils.netfilter.rules.addresses import family_of
 from ....module_utils.text_enum import TextEnum
 from ....module_utils.trace.compare.effects import STOPS
 from ....module_utils.trace.compare.kinds import Failure
 from ....module_utils.trace.model.ranges import contains, members
 from ....module_utils.trace.model.values import network_ranges
-from ...common.report.traffic import Change
 from .announcements import answers_of
 from .evidence import HostEvidence
 from .floating_ips import FleetFloatingIP

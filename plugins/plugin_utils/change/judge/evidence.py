@@ -12,14 +12,15 @@ from typing import Any, NamedTuple
 from ....module_utils.announcements.link_answer import LINK_ANSWERS, LinkAnswer
 from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
-from ....module_utils.harms.harm import NodeHarm
-from ....module_utils.harms.shown_losses import ShownLosses, total_traffic
+from ....module_utils.harms.connections import Traffic
+from ....module_utils.harms.gate import Gate, GatedHost
+from ....module_utils.harms.harm import Harm
+from ....module_utils.harms.shown_losses import ShownLosses
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
 from ...common.report.results import error_of
-from ...common.report.traffic import Traffic
-from .gate_variables import Gate
+from .node_traffic import total_traffic
 from .run_edits import RunEdits
 
 _OF_NODE_PORTS = ("nodeport_addresses", "localhost_nodeports")
@@ -105,17 +106,14 @@ class HostEvidence(NamedTuple):
     #: None if the host has only kube-proxy's rules, or if it ``lacks_outlook``.
     outlook: Outlook | None = None
     lacks_outlook: bool = False
-    #: What a pinned plan has shown. Only these losses can be accepted.
+    #: ``GatedHost`` describes these two.
     shown: ShownLosses | None = None
-    #: The new values of the options that select the addresses of node ports; empty if none is known to change.
     node_port_options: str = ""
     #: Its part in the connections of expectations.
     paths: NodePaths | None = None
     is_retired: bool = False
-    #: See ``ModuleResult.lockouts``.
-    lockouts: Mapping[str, str] = {}
     #: Those of its modules and its sysctls.
-    harms: Sequence[NodeHarm] = ()
+    harms: Sequence[Harm] = ()
     #: A real run writes the hosts with a lower number before it reads this one.
     turn: int = 0
     #: What its pools, floating IPs and blocked ranges do to packets; empty if it has not traced them.
@@ -133,6 +131,11 @@ class HostEvidence(NamedTuple):
         """The addresses that the host has before the change."""
         return self.outlook.before.get(FLOATING_IPS, ()) if self.outlook else ()
 
+    @property
+    def gated(self) -> GatedHost:
+        """What the gate needs to know of the host."""
+        return GatedHost(self.gate, self.shown, self.node_port_options, self.is_retired, self.floating_ips)
+
     @classmethod
     def of(cls, modules: Sequence[ModuleResult], joint: JointResult, shown: ShownLosses | None = None) -> HostEvidence:
         """Return the evidence in the results of the modules in check mode, and in that of the outlook."""
@@ -142,7 +145,7 @@ class HostEvidence(NamedTuple):
         node_port_options = " ".join(f"{change['name']}={json.dumps(change['after'])}" for module in modules
                                      for change in module.option_changes if change["name"] in _OF_NODE_PORTS)
         return cls(gate, traffic, list(_gaps(modules, joint, traffic)), joint.outlook, bool(joint.error), shown,
-                   node_port_options, joint.paths, is_retired(modules), _lockouts(modules),
+                   node_port_options, joint.paths, is_retired(modules),
                    [harm for module in modules for harm in module.harms],
                    effects=joint.effects, mappings=_mappings(modules, joint), edits=RunEdits.of(modules),
                    link_answers=joint.link_answers,
@@ -155,10 +158,6 @@ def _mappings(modules: Sequence[ModuleResult], joint: JointResult) -> HostMappin
     return joint.mappings or HostMappings()
 
 
-def _lockouts(modules: Sequence[ModuleResult]) -> dict[str, str]:
-    return {subject: reason for module in modules for subject, reason in module.lockouts.items()}
-
-
 def is_retired(modules: Sequence[ModuleResult]) -> bool:
     """Return whether a run removes the rules of a node's Services, and those of all other modules that it has."""
     return all(module.removes_all for module in modules) and any(
@@ -166,10 +165,7 @@ def is_retired(modules: Sequence[ModuleResult]) -> bool:
 
 
 def _gaps(modules: Sequence[ModuleResult], joint: JointResult, traffic: Traffic) -> Iterator[str]:
-    if traffic.unfinished:
-        yield traffic.unfinished
-    if traffic.unlisted_losses:
-        yield "more connections are lost than a plan can list"
+    yield from traffic.gaps
     changing = [module for module in modules if module.changed and (module.plan_sha256 or module.diff)]
     if joint.error and changing:
         yield f"the joint effect of the modules is unknown ({joint.error})"

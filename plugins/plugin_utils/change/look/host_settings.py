@@ -11,11 +11,11 @@ from typing import Any, NamedTuple
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.expectations.expectation import Expectation
 from ....module_utils.expectations.results import RequestedEntry
+from ....module_utils.harms.gate import Gate
 from ...common.cluster.reduce import ReducedFile
 from ...common.node.rule_request import ModuleCluster
 from ...common.runtime.time_limit import NodeTimeout
 from ...common.variables.settings import Options
-from ..judge.gate_variables import Gate
 from ..pin.window import Window
 from ..pin.window_settings import WindowSettings
 

@@ -12,10 +12,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....module_utils.agent.pod_entries import POD_MODULES
-from ....module_utils.harms.harm import DROPPED, HARMS, NodeHarm
+from ....module_utils.harms.cause import Cause
+from ....module_utils.harms.harm import Harm, HarmKind, add_harms
 from ....module_utils.pods.cluster_pods import ClusterPods, PodLocation
 from ....module_utils.pods.selection import selected_pods
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses, MissingService
+from ....module_utils.reconcile.result import DROPPED
 from ...common.cluster.listed_services import unlisted_services
 from ...common.cluster.reduce import ReducedFile
 from ...common.cluster.saved_pods import noted_cluster_pods
@@ -40,8 +42,8 @@ def add_dropped_entries(module: str, settings: HostSettings, sent: Mapping[str, 
     for name, selector, has_pod in result.pop(DROPPED, ()):
         exported = selected_pods(noted_cluster_pods(sent.get("cluster_sha256") or ""), [selector]).get(selector, ())
         if has_pod or any(pod.node in settings.node_names(module) for pod in exported):
-            harm = NodeHarm(DROPPED, name, f"the edit takes it from {selector}, which runs and would get its rule")
-            result[HARMS] = [*result.get(HARMS, ()), list(harm)]
+            reason = f"the edit takes it from {selector}, which runs and would get its rule"
+            add_harms(result, [Harm(HarmKind.DROPPED, name, reason, Cause.EDIT)])
 
 
 def own_exported_pods(settings: HostSettings) -> list[list[Any]]:

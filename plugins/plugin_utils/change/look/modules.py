@@ -22,8 +22,7 @@ from ....module_utils.expectations.results import (
     module_with_objects,
 )
 from ....module_utils.felix.ip_pools import read_pools
-from ....module_utils.harms.harm import NodeHarm, harms_in
-from ....module_utils.harms.shown_losses import node_traffic
+from ....module_utils.harms.harm import Harm, harms_in
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses
 from ....module_utils.reconcile.result import CAUSES, OFFER, edits_in
 from ....module_utils.runs.module_exit import WRONG_CLUSTER
@@ -37,6 +36,7 @@ from ..journal.records import RolledBackAlone
 from ..journal.written import note_addresses
 from ..judge.evidence import MAPPINGS
 from ..judge.floating_ips import places_by_objects
+from ..judge.node_traffic import node_traffic
 from ..pin.module_changes import with_options
 from .host_export import HostExport, name_clients
 from .host_record import HostRecord, StepResult
@@ -71,7 +71,7 @@ class NodeModules:
         """Return the result of each module in the last look."""
         return {name: self.record.results[name].result for name in self.settings.modules}
 
-    def sysctl_harms(self) -> list[NodeHarm]:
+    def sysctl_harms(self) -> list[Harm]:
         """Return the harms of the other steps in the last look."""
         return [harm for step, known in self.record.results.items() if step not in MODULE_ORDER
                 for harm in harms_in(known.result)]

@@ -18,6 +18,7 @@ from ...common.report.groups import module_result
 from ...common.report.results import OUTLOOK, error_of, recordable
 from ...common.run_store import once_per_run
 from ..pin.stale import other_writes
+from ..judge.gate_variables import gate_fields
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewStore
 from .host_settings import HostSettings
@@ -46,7 +47,7 @@ class NodePlan(NamedTuple):
         """Return the typed record of the host."""
         now, record, settings = datetime.now(timezone.utc), modules.record, modules.settings
         gate = settings.gate.after_use(_used_before(record.used_names))
-        results = [module_result(name, plain({**gate.as_fields(name), **recordable(result)}), now)
+        results = [module_result(name, plain({**gate_fields(gate, name), **recordable(result)}), now)
                    for name, result in self.results.items()]
         changes = HostChanges(modules.host)
         if results:

@@ -14,7 +14,7 @@ from typing import Any, Protocol
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.lenient import mapping_in
-from ....module_utils.harms.shown_losses import ShownLosses, node_traffic
+from ....module_utils.harms.shown_losses import ShownLosses
 from ....module_utils.messages import first_names
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ....module_utils.reconcile.result import DESIRED_SHA256, OLDER_OBJECTS, OWN_SHA256, SHA256_BESIDE_PODS
@@ -27,6 +27,7 @@ from ...common.variables.protections import PROTECTING, protects_less
 from ...common.variables.settings import KUBE_PROXY, Options
 from ...common.variables.variable_table import Pin
 from ..journal.written import written_so_far
+from ..judge.node_traffic import node_traffic
 from ..records.store import ReviewStore
 from .end_state import END_STATES, ReadItems, other_end_state
 from .module_changes import unreviewed

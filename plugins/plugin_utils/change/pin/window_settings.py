@@ -20,7 +20,7 @@ from ...common.variables.expect_variables import read_expectations
 from ...common.variables.resolver import given_value, value_or_default
 from ...common.variables.settings import Variables, audited_modules, unstored_modules
 from ...common.variables.variable_table import VARIABLES
-from ..judge.gate_variables import Gate
+from ..judge.gate_variables import gate_of
 from .probes import describe_probe, probe_steps
 
 SERIAL, TRIES, HAS_GUARD = "nodenet_serial", "node_probe_expectations", "nodenet_commit_confirm"
@@ -98,7 +98,7 @@ def resolve_settings(variables: Variables, read_serial: Callable[[], list[int | 
         _add(settings, STORAGE, _storage, variables)
     # An invalid variable is among the problems.
     with suppress(AnsibleActionFail):
-        settings = settings._replace(refuses_by_cause=Gate.of(variables).is_default)
+        settings = settings._replace(refuses_by_cause=gate_of(variables).is_default)
     return settings._replace(given=given)
 
 

@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....module_utils.harms.harm import NodeHarm
+from ....module_utils.harms.gate import Gate
+from ....module_utils.harms.harm import Harm
 from ....module_utils.harms.shown_losses import ShownLosses
 from ....module_utils.system.system_change import SystemChange
 from ...common.report.groups import ModuleResult, error_lines
 from ..judge.evidence import HostEvidence, JointResult
-from ..judge.gate_variables import Gate
 
 #: The parts that a plan pins for one host, as ``plan.json`` has them.
 Pins = Mapping[str, dict[str, Any]]
@@ -48,7 +48,7 @@ class HostChanges(NamedTuple):
     #: See ``HostRecord``.
     has_wrong_cluster: bool = False
     #: What its sysctls do to connections, and the gate that judges this if it has no modules.
-    harms: Sequence[NodeHarm] = ()
+    harms: Sequence[Harm] = ()
     gate: Gate = Gate()
     #: See ``HostEntry``.
     has_kept_proxy: bool = False

@@ -16,12 +16,14 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
+from ....module_utils.harms.harm import Ruling
 from ...common.expected.grades import Grade
+from ...common.expected.outcomes import ExpectationResult
 from ...common.files import write_private
 from ...common.report.earlier_files import remove_report
 from ...common.report.results import results_folder
 from ..judge.floating_ips import FleetFloatingIP
-from ..judge.verdict import Ruling, Verdict
+from ..judge.verdict import Verdict
 from .host_changes import HostChanges
 
 _FOLDER, _INDEX, _WHOLE = "nodenet-review", "index.json", "review"
@@ -50,8 +52,8 @@ class VerdictNotes(NamedTuple):
     @classmethod
     def of(cls, verdict: Verdict) -> VerdictNotes:
         """Return the notes about a verdict."""
-        return cls([harm.broken.connections for harm in verdict.harms
-                    if harm.broken and harm.ruling == Ruling.ACCEPTED],
+        return cls([broken.connections for harm in verdict.harms
+                    if (broken := harm.finding_of(ExpectationResult)) and harm.ruling == Ruling.ACCEPTED],
                    [floating.address for floating in verdict.floating_ips
                     if floating.is_released and not floating.after],
                    {floating.address: hosts for floating in verdict.floating_ips if (hosts := _moved_on(floating))},

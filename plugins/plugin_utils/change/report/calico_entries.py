@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from ....module_utils.harms.harm import HarmKind, Risk
 from ....module_utils.reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, MASQUERADED, POOLS
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.kinds import Failure
@@ -18,12 +19,13 @@ from ...common.report.values import first_of
 from ..judge.evidence import Outlook
 from ..judge.floating_ips import FleetFloatingIP
 from ..judge.mapping_keys import OUTGOING, PORTS, KeyChange, key_effects
-from ..judge.verdict import Risk, Verdict
+from ..judge.verdict import Verdict
 from .causes import WITHOUT_PODS, CausedChange, Edit, endpoint_addresses
 from .change_warnings import lift_warnings, warnings_of
 from .containers import container_review
 from .effect_lines import effect_lines, source_of
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
+from .harm_entries import WITH_OWN_ENTRY
 from .line_ends import join_names
 
 _LATE = ("a play removes it before its new node is checked. To move it without a loss, check all hosts in a first play "
@@ -40,7 +42,8 @@ def floating_ip_entry(floating: FleetFloatingIP, verdict: Verdict, rows: Sequenc
     sign, detail, shows_hosts = _movement(floating)
     warning = _floating_ip_warning(floating)
     reasons = [harm.reason for harm in verdict.harms_of([floating.address], hosts)
-               if harm.risk == Risk.LOSS and not (harm.connections or harm.mapping_key or harm.of_node)]
+               if harm.risk == Risk.LOSS
+               and not (harm.connections or harm.kind in (HarmKind.MAPPING_KEY, *WITH_OWN_ENTRY))]
     effects = _lost_lines(floating, rows, hosts)
     effects = effects or [EffectLine(reason, True) for reason in dict.fromkeys(reasons) if reason not in warning]
     if not floating.before:

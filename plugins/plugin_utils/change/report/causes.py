@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 
 from ....module_utils.felix.effects.records import EffectKind, EntryEffect
+from ....module_utils.harms.connections import Change, Outcome, Traffic, read_change
 from ....module_utils.kube_proxy.service_edits import NAME, OF_PODS
 from ....module_utils.reconcile.outlook_fields import (
     BLOCKED_RANGES,
@@ -37,7 +38,6 @@ from ....module_utils.trace.compare.kinds import FrontendChange
 from ....module_utils.trace.model.describe import LOCALHOST, THIS_NODE
 from ...common.report.changes import format_value
 from ...common.report.groups import ModuleResult
-from ...common.report.traffic import Change, Outcome, Traffic, read_change
 from ..judge.evidence import Outlook
 from .effect_entries import title_of
 from .entries import EntryKind

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
+from ....module_utils.harms.connections import Change, OtherNetwork
 from ....module_utils.trace.compare.effects import Effect
 from ....module_utils.trace.compare.kinds import Restriction
-from ...common.report.traffic import Change, OtherNetwork
 from ...common.report.values import first_of
 from .entries import EntryKind
 

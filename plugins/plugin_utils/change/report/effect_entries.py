@@ -9,12 +9,13 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.felix.effects.records import EffectKind, EffectState, EntryEffect
+from ....module_utils.harms.harm import Harm
 from ....module_utils.reconcile.outlook_fields import POOLS
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ..judge.entry_effects import EffectCause, MissingEffect, reason_of
 from ..judge.evidence import HostEvidence
-from ..judge.verdict import Harm, Verdict
+from ..judge.verdict import Verdict
 from .entries import EffectLine, Entry, EntryKind
 
 #: Each loss stays visible by its name.
@@ -32,11 +33,11 @@ def title_of(effects: Sequence[EntryEffect]) -> str:
 
 
 def lost_effect_entries(harms: Iterable[Harm]) -> Iterator[Entry]:
-    """Yield the entries for some harms that have a ``lost_effect``."""
+    """Yield the entries for the lost effects among some harms."""
     alike = defaultdict(list)
     for harm in harms:
-        if harm.lost_effect:
-            effect = harm.lost_effect.effect
+        if missing := harm.finding_of(MissingEffect):
+            effect = missing.effect
             alike[effect.kind, harm.reason, harm.hosts, harm.ruling].append(effect)
     for (_kind, reason, hosts, _ruling), effects in alike.items():
         for start in range(0, len(effects), _MAX_JOINED_LOSSES):
@@ -51,7 +52,8 @@ def missing_effect_entries(verdict: Verdict, edits: Iterable[Entry], has_all_hos
 
     Without all hosts, it is usual that a mapping names a pod of another one.
     """
-    lost = {harm.lost_effect._replace(host=host) for harm in verdict.harms if harm.lost_effect for host in harm.hosts}
+    lost = {finding._replace(host=host) for harm in verdict.harms if (finding := harm.finding_of(MissingEffect))
+            for host in harm.hosts}
     faulty = {name for entry in edits if entry.is_faulty for name in entry.names}
     alike: dict[tuple[bool, EffectKind, str], list[MissingEffect]] = defaultdict(list)
     for missing in verdict.missing_effects:

@@ -10,13 +10,13 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from ....module_utils.harms.connections import Change, Outcome
 from ....module_utils.messages import join_first
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.kinds import Failure, FrontendChange
 from ....module_utils.trace.compare.traffic import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS, TO_BALANCER
 from ....module_utils.trace.model.describe import LOCALHOST
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.traffic import Change, Outcome
 from .causes import CausedChange
 from .entries import EffectLine
 from .line_ends import MAX_TARGETS, join_frontends, join_names

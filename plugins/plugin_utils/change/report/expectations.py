@@ -97,7 +97,7 @@ def _without_host(text: str, has_all_hosts: bool) -> Entry:
 
 
 def _entries(results: _Results, verdict: Verdict) -> Iterator[Entry]:
-    refused = {harm.broken.text for harm in verdict.refused if harm.broken}
+    refused = {broken.text for harm in verdict.refused if (broken := harm.finding_of(ExpectationResult))}
     for kind in _STATES:
         if own := [result for result in results if _kind(result) == kind]:
             first, is_broken = own[0], kind == EntryKind.BROKEN

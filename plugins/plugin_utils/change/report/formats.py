@@ -9,6 +9,7 @@ import difflib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from ....module_utils.harms.harm import Risk
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.diff_entry import DiffEntry
 from ...common.node.membership import NO_NODE
@@ -30,7 +31,6 @@ from ...common.report.markdown import (
 from ...common.report.own_values import join_own_values
 from ...common.report.traffic import PLAN, describe_effects, harmful_lines
 from ...common.report.values import first_of
-from ..judge.verdict import Risk
 from .causing_edits import cause_sentence, refused_edits
 from .entries import Entry, count_of, counted_as, terminal_lines
 from .expectations import count_expectations, count_not_met

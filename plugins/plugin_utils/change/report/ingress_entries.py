@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from ....module_utils.harms.harm import KEPT_OUT, OPENED, NodeHarm
+from ....module_utils.harms.harm import Harm, HarmKind
 from ....module_utils.messages import first_names
 from ...common.report.host_ranges import compact_hosts
 from .causes import HostEdits
 from .entries import ADDED, CHANGED, REMOVED, EffectLine, Entry, EntryKind
 
 #: The kinds of harms that stand below these entries.
-OF_INGRESS = (OPENED, KEPT_OUT)
+OF_INGRESS = (HarmKind.OPENED, HarmKind.KEPT_OUT)
 _SIGNS = {"added": ADDED, "removed": REMOVED}
 _REPAIRED = "repaired"
 
@@ -38,7 +38,7 @@ def ingress_entries(hosts: Mapping[str, HostEdits]) -> Iterator[Entry]:
                     names=[name], subjects=[name])
 
 
-def _line_of(harm: NodeHarm) -> EffectLine:
+def _line_of(harm: Harm) -> EffectLine:
     return EffectLine(harm.text, harm.is_certain)
 
 

@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.harms.harm import Harm, Risk
 from ....module_utils.netfilter.nftables.egress_rules import KEEP
 from ....module_utils.reconcile.origin import Origin
 from ....module_utils.reconcile.outlook_fields import BLOCKED_RANGES, EGRESS_ENTRIES, FLOATING_IPS, POOLS
@@ -19,7 +20,7 @@ from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ..judge.evidence import Outlook, is_retired
-from ..judge.verdict import Harm, Risk, Verdict
+from ..judge.verdict import Verdict
 from .causes import CausedChange, HostEdits
 from .effect_lines import effect_lines
 from .entries import ADDED, REMOVED, EffectLine, Entry, EntryKind, counted_as

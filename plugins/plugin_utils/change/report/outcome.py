@@ -12,6 +12,7 @@ from ....module_utils.finding import (
     NOT_COMPARED,
     OK,
 )
+from ....module_utils.harms.harm import Harm, Risk
 from ....module_utils.trace.compare.effects import LOSSES
 from ...common.report.changes import format_changes, format_options
 from ...common.report.groups import Group
@@ -20,7 +21,6 @@ from ...common.report.junit import FAILURE, SKIPPED, Case, error_cases
 from ...common.report.results import CHANGES
 from ...common.report.traffic import PLAN, harmful_lines
 from ...common.report.values import first_of
-from ..judge.verdict import Harm, Risk
 from .entries import OF_MISSING_EFFECTS, EntryKind
 from .fleet import Fleet
 from .refusal import harm_texts, refusal, refusal_texts, with_advice

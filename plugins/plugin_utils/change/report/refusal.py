@@ -15,14 +15,17 @@ from ansible import context
 from ansible.inventory.manager import split_host_pattern
 
 from ....module_utils.harms.cause import Cause
+from ....module_utils.harms.harm import Harm, HarmKind, Risk, Ruling
 from ....module_utils.messages import join_first, short_repr
 from ....module_utils.trace.compare.effects import LOSSES
+from ...common.expected.outcomes import ExpectationResult
 from ...common.plan_value import STATISTIC
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ...common.runtime.awx import is_awx_job
 from ..journal.written import written_so_far
-from ..judge.verdict import Harm, Risk, Ruling, Verdict
+from ..judge.remarks import Remark
+from ..judge.verdict import Verdict
 from ..pin.plan_file import PLAN_AGAIN
 from .containers import container_review
 from .entries import Entry
@@ -65,7 +68,7 @@ def _red_texts(red: Sequence[Entry], is_summarised: bool) -> list[str]:
 
 def refusal(verdict: Verdict, texts: str) -> str:
     """Return the sentence that begins the message of a refusal. ``texts``: what is refused."""
-    if all(harm.broken for harm in verdict.refused):
+    if all(harm.kind == HarmKind.EXPECTATION for harm in verdict.refused):
         return f"broken expectations are refused: {texts}"
     if any(harm.risk == Risk.LOSS for harm in verdict.refused):
         return f"losses are refused: {texts}"
@@ -92,11 +95,11 @@ def hosts_have_failed(problems: Mapping[str, str], unreachable: Collection[str],
 def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:
     """Yield what happens, without the hosts and without a summary."""
     for harm in harms:
-        if harm.remark:
+        if remark := harm.finding_of(Remark):
             unknown = ", with an unknown effect" if harm.risk == Risk.UNKNOWN else ""
-            yield f"{harm.remark.key.title}: {harm.remark.text}{unknown}"
-        elif harm.broken:
-            yield ": ".join(filter(None, [f"expectation {harm.broken.text}", harm.broken.label, harm.broken.reason]))
+            yield f"{remark.key.title}: {remark.text}{unknown}"
+        elif broken := harm.finding_of(ExpectationResult):
+            yield ": ".join(filter(None, [f"expectation {broken.text}", broken.label, broken.reason]))
         elif not harm.reason:
             yield from (change.text for change in harm.connections)
         elif harm.subject and not harm.connections:

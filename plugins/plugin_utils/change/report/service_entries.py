@@ -9,10 +9,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ....module_utils.harms.connections import Outcome
 from ....module_utils.kube_proxy.service_edits import OF_PODS, READY_ENDPOINTS, TARGET_PORTS, Field, endpoint_fields
 from ....module_utils.trace.compare.effects import OF_SOURCES, Effect
 from ....module_utils.trace.compare.kinds import FrontendChange
-from ...common.report.traffic import Outcome
 from ...common.report.values import first_of
 from ..judge.verdict import Verdict
 from .causes import CausedChange, HostEdits

@@ -8,26 +8,27 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 
+from ....module_utils.harms.connections import Change
 from ....module_utils.reconcile.outlook_fields import POOLS
 from ....module_utils.trace.compare.effects import Effect
 from ...common.report.host_ranges import compact_hosts
-from ...common.report.traffic import PLAN, Change
+from ...common.report.traffic import PLAN
 from ...common.report.values import first_of
 from ..judge.evidence import Outlook
 from ..judge.floating_ips import FleetFloatingIP
-from ..judge.node_harms import title_of
 from ..judge.remarks import Remarks
-from ..judge.verdict import Risk, Verdict
+from ..judge.verdict import Verdict
 from .calico_entries import OTHER_PODS, egress_entry, floating_ip_entry, key_entry, key_of, pool_entry, range_entry
 from .causes import CausedChange, Edit, HostEdits
 from .change_warnings import warnings_of
 from .effect_entries import lost_effect_entries
 from .effect_lines import effect_lines
-from .entries import EffectLine, Entry, EntryKind
-from .ingress_entries import OF_INGRESS, ingress_entries, joining_entries
+from .entries import Entry, EntryKind
+from .harm_entries import harm_entries
+from .ingress_entries import ingress_entries, joining_entries
 from .node_entries import FleetNodes, gone_node_entries, new_node_entries, retired_node_entries
 from .option_entries import drift_entry, option_entry
-from .refusal import harm_texts, with_rulings
+from .refusal import with_rulings
 from .remark_entries import with_remarks
 from .service_entries import service_entries
 from .use import with_new_sources, with_use
@@ -50,7 +51,7 @@ def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], v
     entries.sort(key=lambda entry: list(EntryKind).index(entry.kind))
     if remarks:
         entries = with_remarks(entries, remarks, list(hosts))
-    entries = with_rulings([*entries, *_lost_effects(entries, verdict), *_missing_losses(entries, verdict)], verdict)
+    entries = with_rulings([*entries, *_lost_effects(entries, verdict), *harm_entries(entries, verdict)], verdict)
     return sorted(_joined(entries), key=lambda entry: (not entry.is_loss, not entry.is_in_use))
 
 
@@ -239,25 +240,6 @@ def _lost_effects(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entry]
               for host in entry.hosts}
     return lost_effect_entries(harm for harm in verdict.harms
                                if any((harm.subject, host) not in stated for host in harm.hosts))
-
-
-def _missing_losses(entries: Iterable[Entry], verdict: Verdict) -> Iterator[Entry]:
-    """Yield an entry for each loss of the verdict that no edit has."""
-    shown: dict[str, set[str]] = defaultdict(set)
-    for entry in entries:
-        for subject in (*entry.subjects, *entry.services) if entry.is_loss else ():
-            shown[subject].update(entry.hosts)
-    for harm in verdict.harms:
-        has_own_entry = harm.remark or harm.broken or harm.lost_effect
-        if harm.of_node and harm.of_node.kind in OF_INGRESS:
-            continue
-        if harm.of_node:
-            is_loss = harm.risk == Risk.LOSS
-            yield Entry(EntryKind.OPTION if is_loss else EntryKind.UNKNOWN, title_of(harm.of_node), harm.hosts,
-                        is_loss=is_loss, subjects=[harm.subject], effects=[EffectLine(harm.reason, is_loss)])
-        elif harm.risk == Risk.LOSS and not has_own_entry and not shown[harm.subject].issuperset(harm.hosts):
-            yield Entry(EntryKind.UNKNOWN, harm.subject, harm.hosts, is_loss=True, subjects=[harm.subject],
-                        effects=[EffectLine(first_of(harm_texts([harm]), "; "), True)])
 
 
 def _joined(entries: Iterable[Entry]) -> Iterator[Entry]:

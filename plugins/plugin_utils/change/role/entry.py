@@ -45,7 +45,7 @@ from ...common.variables.settings import (
 from ...common.variables.variable_origin import is_set_beside_inventory, variables_of_play
 from ...common.variables.variable_table import variables_of
 from ...common.variables.variable_values import check_node_values
-from ..judge.gate_variables import Gate
+from ..judge.gate_variables import gate_of
 from ..look.connection import server_of
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostExpectations, HostSettings
@@ -228,7 +228,7 @@ class HostEntry:
         snapshot = self._snapshot(window, self._record.review) if reads_source else {}
         variables = self._with_snapshot(snapshot)
         self._check(variables)
-        gate = Gate.of(variables)
+        gate = gate_of(variables)
         steps = read_steps(self._task, variables, self.parts, self.request, gate, snapshot, self.modules)
         cover_stored(steps, self._stored)
         if reads_source:

@@ -12,6 +12,7 @@ from ansible.module_utils.common.validation import check_type_list
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.blanks import Blank, read_blanks
+from ....module_utils.harms.gate import Gate
 from ....module_utils.netfilter.nftables.own_table import EGRESS_MODULE, INGRESS_MODULE, OWN_LISTS, PREFIXES
 from ....module_utils.runs.pod_service_step import POD_SERVICE
 from ....module_utils.runs.rule_modules import mode_after
@@ -30,7 +31,6 @@ from ...common.variables.settings import (
     is_given,
     role_options,
 )
-from ..judge.gate_variables import Gate
 from ..look.host_settings import FILE_REMOVAL, PERSISTENCE, STOP_HEALING
 from ..look.host_steps import plain
 from .request import NODE, RoleRequest

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ....module_utils.harms.gate import Gate
 from ....module_utils.runs.module_exit import WARNINGS
 from ....module_utils.state_dir import DEFAULT_PATH
 from ...common.command_state import STATE
@@ -28,7 +29,6 @@ from ..journal import outcomes
 from ..journal.entries import all_entries, enter
 from ..journal.outcomes import Outcome
 from ..journal.records import Done, Noted, RunsRead, RunUndone, StepSent, Stopped
-from ..judge.gate_variables import Gate
 from ..look.connection import server_of
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostExpectations, HostSettings

@@ -8,9 +8,10 @@ from __future__ import annotations
 from ansible.errors import AnsibleActionFail
 
 from ....module_utils.announcements.fleet_answers import without_judged
+from ....module_utils.harms.harm import Ruling
 from ...common.report.values import first_of
 from ...common.terminal import show_warning
-from ..judge.verdict import Ruling, Verdict, judge
+from ..judge.verdict import Verdict, judge
 from ..look.modules import NodeModules
 from ..look.node_plan import HostRefusedError, compare_input, node_plan, refuse_obstacles, step_errors
 from ..look.system_changes import note_system_changes

@@ -15,7 +15,8 @@ from ansible.utils.display import Display
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.cluster.versions import digest, older_objects, older_warning, unpack
-from ....module_utils.harms.harm import HARMS, OLDER, NodeHarm
+from ....module_utils.harms.cause import Cause
+from ....module_utils.harms.harm import Harm, HarmKind, add_harms
 from ....module_utils.messages import printable
 from ....module_utils.reconcile.result import LAST_STAMP, NAMED_PODS, OLDER_OBJECTS
 from ....module_utils.runs.module_exit import WARNINGS
@@ -70,7 +71,7 @@ class RuleRequest(NamedTuple):
             return rewrite_messages(result, lambda text: options.name_variables(text.replace(sent, given)))
         return rewrite_messages(result, options.name_variables)
 
-    def _older_objects(self, result: dict[str, Any]) -> NodeHarm | None:
+    def _older_objects(self, result: dict[str, Any]) -> Harm | None:
         """Add the objects that the run takes back to a result, unless the node has done that. Return their harm."""
         module, stamp = result.pop(LAST_STAMP, ("", ""))
         older = result.get(OLDER_OBJECTS)
@@ -81,12 +82,13 @@ class RuleRequest(NamedTuple):
         result[OLDER_OBJECTS] = older
         # After a restore of etcd, the API has other objects each time that it is read. The node stays as it is.
         identity = digest(stamp if stamp and self.arguments.get("cluster_read_at") else older)
-        return NodeHarm(OLDER, OLDER, printable(older_warning(older)), identity)
+        return Harm(HarmKind.OLDER, HarmKind.OLDER.value, printable(older_warning(older)), Cause.OLDER_OBJECTS,
+                    identity=identity)
 
 
-def _add_harm(result: dict[str, Any], harm: NodeHarm, has_verdict: bool) -> None:
+def _add_harm(result: dict[str, Any], harm: Harm, has_verdict: bool) -> None:
     """Add a harm to a result, which has its reason as a warning only if no verdict follows."""
-    result[HARMS] = [*result.get(HARMS, ()), list(harm)]
+    add_harms(result, [harm])
     others = [warning for warning in result.get(WARNINGS) or () if warning != harm.reason]
     result[WARNINGS] = others if has_verdict else [*others, harm.reason]
 

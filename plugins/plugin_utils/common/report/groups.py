@@ -15,7 +15,8 @@ from typing import Any
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.finding import Finding
-from ....module_utils.harms.harm import NodeHarm, harms_in
+from ....module_utils.harms.connections import Traffic, read_traffic
+from ....module_utils.harms.harm import Harm, harms_in
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
@@ -26,7 +27,6 @@ from ....module_utils.reconcile.result import (
     INGRESS_EDITS,
     JOINING_NODES,
     LEFT_NODES,
-    LOCKOUTS,
     NAMED_PODS,
     OBSTACLE,
     REMOVES_ALL,
@@ -40,7 +40,7 @@ from ....module_utils.reconcile.writer_change import WRITER_CHANGE
 from ....module_utils.system.system_change import SystemChange
 from .results import ACCEPTED, NODE_UNREACHABLE, REFUSED_EFFECTS, error_of
 from .system_lines import system_lines
-from .traffic import Traffic, View, add_traffic, read_traffic
+from .traffic import View, add_traffic
 
 
 class ReportError(Exception):
@@ -91,9 +91,7 @@ class ModuleResult:
     is_followed: bool = False
     #: Whether a real run would fail, because another program manages the rules.
     has_obstacle: bool = False
-    #: How a Service or a floating IP would lock Ansible out, by subject.
-    lockouts: Mapping[str, str] = field(default_factory=dict)
-    harms: Sequence[NodeHarm] = ()
+    harms: Sequence[Harm] = ()
     #: The result of ``review/causes.py`` for the whole host. Only one of its modules has it.
     causes: Mapping[str, Any] = field(default_factory=dict)
     #: The Nodes that only the last run had, each with whether it is this host.
@@ -250,7 +248,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         is_compared=not result.get("not_compared"),
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
-        removes_all=bool(result.get(REMOVES_ALL)), lockouts=result.get(LOCKOUTS, {}),
+        removes_all=bool(result.get(REMOVES_ALL)),
         harms=harms_in(result), writer_change=result.get(WRITER_CHANGE, ""),
         is_followed=bool(result.get("followed")), has_obstacle=OBSTACLE in result,
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())),

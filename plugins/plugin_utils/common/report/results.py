@@ -24,7 +24,6 @@ from ....module_utils.reconcile.result import (
     INGRESS_EDITS,
     JOINING_NODES,
     LEFT_NODES,
-    LOCKOUTS,
     NAMED_PODS,
     OBSTACLE,
     OLDER_OBJECTS,
@@ -101,7 +100,7 @@ def recordable(result: Mapping[str, Any]) -> dict[str, Any]:
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
-               LOCKOUTS, HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE,
+               HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE,
                NAMED_PODS, SHA256_BESIDE_PODS, STARTS_POD_SERVICE, JOINING_NODES)
     public = {key: value for key, value in result.items() if key not in private}
     if INGRESS_EDITS in public:

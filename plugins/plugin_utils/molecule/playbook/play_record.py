@@ -25,7 +25,7 @@ class ModuleTask(NamedTuple):
     #: These fields of its result.
     traffic: Mapping[str, Any] | None
     diff: Sequence[Mapping[str, str]] | None
-    #: The fields of each ``NodeHarm``, such as a port that an ingress entry opens.
+    #: The fields of each ``Harm``, such as a port that an ingress entry opens.
     harms: Sequence[Sequence[Any]] | None = None
 
 

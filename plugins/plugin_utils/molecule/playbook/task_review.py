@@ -8,13 +8,12 @@ from __future__ import annotations
 import difflib
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import starmap
 from typing import Any
 
 from ....module_utils.harms.accepted_names import AcceptedNames
-from ....module_utils.harms.harm import NodeHarm
+from ....module_utils.harms.connections import Traffic, read_traffic
+from ....module_utils.harms.harm import HARMS, harms_in
 from ....module_utils.messages import printable
-from ...common.report.traffic import Traffic, read_traffic
 from .play_record import ModuleTask
 
 _WITHOUT_ROLE: Mapping[str, Any] = {"failed": [], "groups": [], "entries": [],
@@ -47,7 +46,7 @@ def _losses(tasks: Sequence[ModuleTask], traffics: Sequence[tuple[ModuleTask, Tr
             name = change.service_name or change.floating_ip or next(iter(change.entries), task.module)
             yield task.host, name, change.text
     for task in tasks:
-        yield from ((task.host, harm.subject, harm.text) for harm in starmap(NodeHarm, task.harms or ()))
+        yield from ((task.host, harm.subject, harm.text) for harm in harms_in({HARMS: task.harms}))
 
 
 def _harms(losses: Iterable[_Loss], edited: Collection[str], accepted: AcceptedNames) -> list[dict[str, Any]]:

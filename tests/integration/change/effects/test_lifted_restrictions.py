@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import NamedTuple
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import row_fields
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan
 from support.harness.node import node

@@ -12,8 +12,8 @@ from contextlib import ExitStack
 from itertools import count
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile import use
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, plan_data

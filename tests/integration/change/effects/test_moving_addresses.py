@@ -9,7 +9,7 @@ import socket
 from contextlib import ExitStack
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import BY_CAUSE, Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from support.drivers.planning import ForkedModules, changes_of
 from support.drivers.role import DrivenFleet

@@ -14,9 +14,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names
     exact_name,
     lost_groups,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.connections import read_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, service_loop_block
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import read_traffic
 from support.drivers.role import DrivenFleet
 from support.harness.node import node
 from support.samples.builders import endpoint_slice, service

@@ -16,9 +16,9 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.entry_effects import effect_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.all_cnis import CNIS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.judge import EBPF_LINKS
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.entry_effects import reason_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.all_checks import findings_across

@@ -8,8 +8,8 @@ from __future__ import annotations
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import EFFECTS, NodeEffects
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import BY_CAUSE, Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from support.drivers.planning import ForkedModules, changes_of

@@ -10,7 +10,7 @@ from itertools import count
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.expectations import tracing
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import (
     ReviewedUse,
@@ -163,7 +163,7 @@ def test_before_its_batch_a_node_is_judged_with_the_paths_of_the_others(pair, mo
     save_record("use", first)
     changes = changes_of(pair.plan("node2", entry, cidrs=["10.244.1.0/24"]), "node2", Gate())
     [harm] = _judge_alone(changes, judged, "use").refused
-    assert harm.broken.reason == "the reply is dropped by the blocked range 10.244.1.0/24"
+    assert harm.finding.reason == "the reply is dropped by the blocked range 10.244.1.0/24"
 
 
 def test_a_repair_after_a_flush_is_no_first_write(tmp_path):

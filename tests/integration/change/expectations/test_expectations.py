@@ -12,7 +12,7 @@ from itertools import count
 from xml.etree import ElementTree
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_counts, format_entries

@@ -11,10 +11,11 @@ from dataclasses import replace
 import ansible.constants as C
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import BY_CAUSE, Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import Risk
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.module_utils.review import causes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import BY_CAUSE, Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.loss_facts import note_unchanged_services
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records import witnesses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet

@@ -12,7 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.record
     EffectState,
     NodeEffects,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import EntryKind
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.drivers.planning import ForkedModules, record_plan

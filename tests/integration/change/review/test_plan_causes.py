@@ -9,9 +9,9 @@ import re
 from contextlib import ExitStack
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import CAUSES
 from ansible_collections.metal.nodenet.plugins.module_utils.review import causes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import (
     OF_MISSING_EFFECTS,

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet

@@ -27,12 +27,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names
     AcceptedNames,
     accept_option,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import Risk
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.module_utils.pods.cluster_pods import ClusterPods
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip, kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floating_ips import places_by_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk, judge
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.node_plan import NodePlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet

@@ -13,8 +13,8 @@ import pytest
 from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import INLINE_INPUTS, follows_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER, Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.runs.rule_modules import definition_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import ROLE_DEFAULTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.settings import Variables, role_options

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.in_container import TracedEnd
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import AcceptedNames
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import OPENED, NodeHarm
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import HARMS, Harm, HarmKind, add_harms
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.causes import find_causes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.made_up import made_up_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
@@ -139,7 +139,9 @@ def test_the_last_task_replaces_the_entries_of_the_inventory_and_of_earlier_task
 
 @pytest.mark.parametrize(("accepted", "is_refused"), [([], True), (["30081/tcp"], True), (["30080/tcp"], False)])
 def test_a_task_that_opens_a_port_is_refused_until_that_is_accepted(accepted, is_refused):
-    task = ModuleTask("node1", "ingress_filter", {}, None, None, [list(NodeHarm(OPENED, "30080/tcp", "it opens"))])
+    result = {}
+    add_harms(result, [Harm(HarmKind.OPENED, "30080/tcp", "it opens")])
+    task = ModuleTask("node1", "ingress_filter", {}, None, None, result[HARMS])
     assert with_tasks(None, [task], ["node1"], AcceptedNames(accepted))["verdict"]["refused"] == is_refused
 
 

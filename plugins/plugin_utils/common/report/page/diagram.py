@@ -9,8 +9,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
+from .....module_utils.harms.connections import Outcome
 from .....module_utils.kube_proxy.iptables.chain_names import SERVICE_PREFIXES
-from ..traffic import Outcome, View
+from ..traffic import View
 from .services import Frontend, is_failure, outcome_name
 from .text import format_percent, shorten, show_invisible
 

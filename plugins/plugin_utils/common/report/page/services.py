@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from .....module_utils.harms.connections import Change, Outcome
 from .....module_utils.trace.compare.kinds import Failure
 from ..groups import Group
-from ..traffic import Change, Outcome, View
+from ..traffic import View
 
 #: With more frontends, the lines of a picture cross too often.
 _MAX_DRAWN = 3

@@ -14,8 +14,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.announcements.fleet_
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.announcements.link_answer import LinkAnswer
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.own_table.mapping_keys import MappingKeys
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import gate_fields
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import module_result
@@ -31,7 +32,7 @@ def host(name, answer, accepted=(), routes=(), **fields):
     outlook = {"before": RULES, "after": RULES, "addresses": [f"192.0.2.1{name[-1]}"], "routes": routes,
                "has_all_routes": True, "cluster_cidrs": [], "pods": {}, "uplink_addresses": [], "released": [],
                "pod_names": {}, "link_answers": [list(answer)], **fields}
-    module = module_result("floating_ip", {"changed": False, **Gate([], accepted).as_fields()},
+    module = module_result("floating_ip", {"changed": False, **gate_fields(Gate([], accepted))},
                            datetime.now(timezone.utc))
     return HostChanges.of_modules(name, [module], outlook)
 

@@ -6,14 +6,14 @@
 from __future__ import annotations
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.connections import Traffic
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import HostEvidence, Outlook
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.floating_ips import fleet_floating_ips
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.store import VerdictNotes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.confirmation_order import ConfirmationOrder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Traffic
 
 ADDRESS, POD, EARLIER_POD = "203.0.113.7", "10.244.2.10", "10.244.2.9"
 

@@ -6,11 +6,8 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import (
-    ShownLosses,
-    loss_keys,
-    node_traffic,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses, loss_keys
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.node_traffic import node_traffic
 
 
 def traffic(*services, losses=None, complete=True, **fields):

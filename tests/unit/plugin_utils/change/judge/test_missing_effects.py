@@ -15,10 +15,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.record
     NodeEffects,
     PodStop,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import Risk
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.shown_losses import ShownLosses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import Risk
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import gate_fields
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.records.host_changes import HostChanges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, plan_data
@@ -39,7 +40,7 @@ def host(name, entries=(), stops=((), ()), rules=({}, {}), pod_on=None, gate=REF
                "has_all_routes": True, "cluster_cidrs": [], "pods": {}, "uplink_addresses": [], "released": [],
                "pod_names": {}, "effects": NodeEffects(entries, *stops).to_text(),
                "mappings": [name, [ADDRESS] if pod_on else [], elsewhere], **fields}
-    module = module_result("floating_ip", {"changed": False, **gate.as_fields()}, datetime.now(timezone.utc))
+    module = module_result("floating_ip", {"changed": False, **gate_fields(gate)}, datetime.now(timezone.utc))
     return HostChanges.of_modules(name, [module], outlook)
 
 

@@ -9,8 +9,9 @@ import json
 from xml.etree import ElementTree
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.connections import Traffic
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.evidence import HostEvidence
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.remarks import Remark, RemarkLevel
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.verdict import judge
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import Entry, EntryKind
@@ -18,7 +19,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.remark_entries import with_remarks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.object_key import ObjectKey
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.markdown import code_block, document
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Traffic
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.report import PreviewReport
 from ansible_collections.metal.nodenet.plugins.plugin_utils.preview.stored import FACTS_FILE, PreviewFacts
 from support.drivers.previews import previewed, sentences

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.connections import Change
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.causes import CausedChange
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.effect_lines import effect_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import Entry, EntryKind
@@ -12,7 +13,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.expect
     CheckedExpectation,
     count_not_met,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import Change
 
 
 def test_the_headline_tells_broken_expectations_from_unknown_ones():

@@ -10,8 +10,9 @@ from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import gate_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role import steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.request import RoleRequest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import HAS_TRUST
@@ -118,7 +119,7 @@ def test_only_an_extra_variable_gives_a_module_another_state_directory(warnings)
 
 
 def test_the_refusals_of_a_module_add_to_those_of_all_modules():
-    gate = Gate.of(variables({"node_refuse": ["rejected"], "kube_nat_refuse": ["endpoints"]}).with_defaults())
+    gate = gate_of(variables({"node_refuse": ["rejected"], "kube_nat_refuse": ["endpoints"]}).with_defaults())
 
     assert (gate.refused_by(KUBE), gate.refused_by(MASQ)) == (["rejected", "endpoints"], ["rejected"])
 
@@ -126,9 +127,9 @@ def test_the_refusals_of_a_module_add_to_those_of_all_modules():
 @pytest.mark.parametrize("value", [[], False, None])
 @pytest.mark.parametrize("name", ["nodenet_refuse", "kube_nat_refuse", "calico_nat_refuse"])
 def test_only_node_refuse_switches_the_default_off(name, value):
-    assert Gate.of(variables({name: value}).with_defaults()) == Gate.of(variables({}).with_defaults())
-    assert Gate.of(variables({name: value}).with_defaults()).is_default
-    assert not Gate.of(variables({name: value, "node_refuse": []}).with_defaults()).is_default
+    assert gate_of(variables({name: value}).with_defaults()) == gate_of(variables({}).with_defaults())
+    assert gate_of(variables({name: value}).with_defaults()).is_default
+    assert not gate_of(variables({name: value, "node_refuse": []}).with_defaults()).is_default
 
 
 def test_a_module_leaves_to_the_verdict_what_the_gate_refuses(monkeypatch):
@@ -140,8 +141,8 @@ def test_a_module_leaves_to_the_verdict_what_the_gate_refuses(monkeypatch):
         options = steps.read_steps(None, given, [KUBE_NAT, CALICO_NAT], RoleRequest(), gate, {}, [MASQ])
         return options[MASQ].values["refuse"]
 
-    assert Gate.of(given).refused_by(MASQ) == ["losses", "dropped", "rejected"]
-    assert (own_refusals(Gate.of(given)), own_refusals(Gate(["dropped"]))) == ([], ["rejected"])
+    assert gate_of(given).refused_by(MASQ) == ["losses", "dropped", "rejected"]
+    assert (own_refusals(gate_of(given)), own_refusals(Gate(["dropped"]))) == ([], ["rejected"])
 
 
 @pytest.mark.parametrize(("module", "values", "message", "expected"), [

@@ -8,6 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timezone
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.connections import Outcome
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.row_fields import traffic_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, format_table
@@ -16,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.diff i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.diagram import draw_diagram
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.services import Frontend
-from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import AUDIT, PLAN, Outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import AUDIT, PLAN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import format_audit, read_audit
 from support.samples.policy_nodes import changed_node
 from support.samples.reports import build_result, build_service, record

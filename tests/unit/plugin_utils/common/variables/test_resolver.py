@@ -12,7 +12,7 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import Gate
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import weaker_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (

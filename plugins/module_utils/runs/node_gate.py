@@ -1,0 +1,112 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Asks the gate on the node, under the lock, before a module writes its plan.
+
+A user's task has no other verdict. With the option ``refuse``, it runs the detectors of a role. Without it, the task's
+list is a request to replace the earlier one. The task then looks only for the harms that nobody asks for in this way.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from functools import cache
+
+from ..detectors.answered_addresses import answered_addresses
+from ..detectors.blocked_pods import blocked_pods
+from ..detectors.ingress import edit_of, ingress_lockouts
+from ..detectors.lockout import find_lockouts, lockout_text
+from ..harms.connections import read_traffic
+from ..harms.gate import BY_CAUSE, Gate, refused_on_node
+from ..harms.harm import Harm, HarmKind
+from ..harms.of_connections import gap_harm, lost_connections, other_effects
+from ..netfilter.errors import NetfilterError
+from ..netfilter.nftables.own_table import INGRESS_MODULE
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import RunPlan
+from ..reconcile.run import is_in_own_table
+from ..reconcile.traffic import ALL_DESTINATIONS, traffic_on
+from ..trace.compare.effects import LOSSES
+
+#: How many changes an error message names.
+_MAX_TEXTS = 3
+
+
+def check_plan(module: str, plan: RunPlan, context: RunContext) -> list[Harm]:
+    """Raise ``NetfilterError`` if the gate refuses a plan. Return the harms that are left to the verdict of a role."""
+    options = context.options
+    is_default = options.refuse is None and options.default_refusal is not None
+    gate = Gate([BY_CAUSE] if is_default else options.refuse or ())
+    with context.timer.phase("traffic"):
+        harms = list(_of_filter(plan, context, gate) if module == INGRESS_MODULE
+                     else _of_rules(module, plan, context, gate))
+        lockouts = _lockouts_of_step(plan, context) if module != INGRESS_MODULE else []
+    # Only the controller knows the accepted names.
+    if refused := refused_on_node(harms if options.check_mode else [*lockouts, *harms], gate):
+        raise NetfilterError(_message(refused, gate, context))
+    context.warnings += map(lockout_text, lockouts)
+    return lockouts
+
+
+def _lockouts_of_step(plan: RunPlan, context: RunContext) -> list[Harm]:
+    options = context.options
+    if not (options.keep_reachable and context.node.is_live and (options.check_mode or context.may_write)):
+        return []
+    return find_lockouts(plan.rules_changes, plan.service_of, context.node, options.keep_reachable, has_verdict=True)
+
+
+def _of_filter(plan: RunPlan, context: RunContext, gate: Gate) -> Iterator[Harm]:
+    options, edit = context.options, edit_of(plan, context)
+    yield from ingress_lockouts(edit, context.node,
+                                options.keep_reachable or (options.default_refusal or {}).get("connection"))
+    if gate.refused and not context.has_verdict:
+        yield from edit.openings()
+        yield from edit.losses() if gate.has_own_effects else ()
+    if plan and gate.has_own_effects:
+        yield from _of_connections(plan, context, gate)
+
+
+def _of_rules(module: str, plan: RunPlan, context: RunContext, gate: Gate) -> Iterator[Harm]:
+    options, node, rules_changes = context.options, context.node, cache(lambda: list(plan.rules_changes()))
+    if node.is_live and (connection := (options.default_refusal or {}).get("connection")):
+        yield from find_lockouts(rules_changes, plan.service_of, node, connection)
+    if node.is_live and gate.is_default:
+        yield from blocked_pods(rules_changes, context)
+    if gate.has_own_effects:
+        yield from _of_connections(plan, context, gate)
+    if not context.has_verdict and (options.refuse is None or options.refuse):
+        yield from answered_addresses([plan, *context.companion_plans], context)
+
+
+def _of_connections(plan: RunPlan, context: RunContext, gate: Gate) -> Iterator[Harm]:
+    traffic = read_traffic(traffic_on(context.node, plan.rules_changes(), plan.service_of, ALL_DESTINATIONS))
+    yield from lost_connections(traffic, lambda _change: None)
+    yield from other_effects(traffic, gate)
+    yield from (gap_harm(gap, None, gate) for gap in traffic.gaps)
+
+
+def _message(refused: Sequence[Harm], gate: Gate, context: RunContext) -> str:
+    """Return the error about the first harm. That about connections has all of them."""
+    harm = refused[0]
+    if harm.kind == HarmKind.LOCKOUT and not harm.subject:
+        return (f"{lockout_text(harm)}, so nothing was written. Add that address to the key allow of this entry, or "
+                "take the port out of it")
+    if harm.kind == HarmKind.LOCKOUT and context.options.keep_reachable:
+        names = " and ".join(harm.subject for harm in refused if harm.kind == HarmKind.LOCKOUT)
+        return (f"{lockout_text(harm)}, so this module has written nothing. If this is intended, add {names} to "
+                "nodenet_accept")
+    if harm.kind == HarmKind.GAP:
+        return (f"refuse: {harm.reason}, so the plan may have effects that this option refuses. Nothing was written. "
+                "Review the diff, and apply it without refuse.")
+    if harm.connections:
+        changes = dict.fromkeys(change for harm in refused for change in harm.connections)
+        numbers = Counter(effect for change in changes for effect in change.effects)
+        numbers[LOSSES] = sum(change.is_loss for change in changes)
+        counts = ", ".join(f"{effect} {numbers[effect]}" for effect in gate.refused if numbers[effect])
+        return (f"refuse: the plan has effects on connections that this option refuses ({counts}), so nothing was "
+                f"written. {'; '.join([change.text for change in changes][:_MAX_TEXTS])}")
+    text = lockout_text(harm) if harm.kind == HarmKind.LOCKOUT else harm.text
+    if harm.kind in (HarmKind.OPENED, HarmKind.KEPT_OUT):
+        text = f"ingress entry {harm.subject}: {text}"
+    return f"{text}. Nothing was written. If this is intended, give the task refuse: []"
