@@ -25,7 +25,6 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
-from ..reconcile.run import is_in_own_table
 from ..reconcile.traffic import ALL_DESTINATIONS, traffic_on
 from ..trace.compare.effects import LOSSES
 

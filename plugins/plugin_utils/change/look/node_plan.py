@@ -17,8 +17,8 @@ from ....module_utils.reconcile.result import OBSTACLE
 from ...common.report.groups import module_result
 from ...common.report.results import OUTLOOK, error_of, recordable
 from ...common.run_store import once_per_run
-from ..pin.stale import other_writes
 from ..judge.gate_variables import gate_fields
+from ..pin.stale import other_writes
 from ..records.host_changes import HostChanges
 from ..records.store import ReviewStore
 from .host_settings import HostSettings

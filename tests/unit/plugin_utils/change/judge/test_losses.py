@@ -28,7 +28,7 @@ def traffic(*services, losses=None, complete=True, **fields):
     (traffic("a", family="ipv6"), True, ["a"]),
     (traffic("a", failing_clients=["outside", "pods"]), True, ["a"]),
     (traffic("a", losses=200), True, []),
-    (traffic("a", losses=200), False, ["more lost connections than a plan can list"]),
+    (traffic("a", losses=200), False, ["more connections are lost than a plan can list"]),
     (traffic("a", complete=False), False, ["not all connections were compared (too many destinations)"])])
 def test_only_listed_losses_count_as_shown(now, is_as_planned, expected):
     assert list(ShownLosses(loss_keys(traffic("a"))).unshown(now, is_as_planned)) == expected
