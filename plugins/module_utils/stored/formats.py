@@ -165,7 +165,8 @@ PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda
 #: It also adds the topic ``announcements``.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict, dict, dict],
                       key="verify_format")
-COMMAND_LOG = Format("log of commands")
+#: Version 2 adds ``has_succeeded``. In older files, no command is known to have succeeded.
+COMMAND_LOG = Format("log of commands", [dict])
 #: These three are only read. The log takes their content, and replaces them.
 LAST_RUN = Format("last run")
 FAILED_ATTEMPTS = Format("failed attempts")

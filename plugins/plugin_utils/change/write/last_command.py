@@ -6,6 +6,9 @@
 Each command that may write counts, also ``prepare``, ``remove``, ``follow`` and ``ipvs_cleanup``. Of two that overlap,
 the one that has started later is the last, unless the other fails after that. If the last command is unknown or has no
 run on these nodes, nothing is undone: the run before it may be a good one.
+
+That is a success after a command that has failed, as in ``write || rollback``. After a command that has succeeded
+without a change, the user means an earlier change. The rollback then fails, and prints the command for that change.
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ from ....module_utils.agent.commit_confirm.guard import format_time
 from ....module_utils.stored.format import StateError
 from ..journal.result import ROLE
 from ..records.statistics import NO_RUN
-from .run_selection import LAST_PER_NODE, NEWEST, Choice, FleetRuns
+from .run_selection import LAST_PER_NODE, NEWEST, Choice, FleetRuns, SelectionError
 from .saved.log import LOG, CommandLog, LoggedCommand, has_log, read_log
 
 
@@ -32,7 +35,7 @@ class RollbackHosts(NamedTuple):
 
 
 class NothingWrittenError(Exception):
-    """The newest command has no run that these nodes know. The message says which command that is."""
+    """The newest command has not succeeded, and has no run that these nodes know. The message says which command that is."""
 
 
 def select_run(fleet: FleetRuns, given: str, folder: str, hosts: RollbackHosts,
@@ -76,6 +79,8 @@ def run_to_undo(fleet: FleetRuns, folder: str, hosts: RollbackHosts, is_check: b
         raise fleet.unknown(f"The last command is unknown, because {os.path.join(folder, LOG)} was damaged, or a "
                             "command could not write it. A play with include_role writes it only once it has loaded "
                             "the role.")
+    if last.has_succeeded and not last.runs:
+        raise _unchanged(fleet, last)
     if not last.runs:
         raise NothingWrittenError(f"{_name(last)} has ended before it armed a guard. It has written nothing that a "
                                   "rollback can undo.")
@@ -85,11 +90,20 @@ def run_to_undo(fleet: FleetRuns, folder: str, hosts: RollbackHosts, is_check: b
         run_id, of_run = list(last.runs.items())[-1]
         if not {*of_run}.isdisjoint(hosts.left_out):
             raise fleet.unknown(f"The newest run, {run_id}, was on nodes that --limit leaves out.")
+        if last.has_succeeded:
+            raise _unchanged(fleet, last)
         raise NothingWrittenError(f"{_name(last)} has changed none of these nodes.")
     if later := fleet.later_than(selected, log.runs()):
         raise fleet.error(f"The last command in {folder} has made {fleet.describe(selected)}, but a command from "
                           f"elsewhere has followed with {fleet.describe(later)}.", later)
+    if last.has_succeeded and fleet.has_only_stored(selected):
+        raise _unchanged(fleet, last)
     return selected
+
+
+def _unchanged(fleet: FleetRuns, last: LoggedCommand) -> SelectionError:
+    return SelectionError(f"{_name(last)} has succeeded, and has changed nothing on these nodes that a rollback can "
+                          "undo.", fleet.earlier_undo() or ["The nodes have no earlier run that can be undone."])
 
 
 def _is_last_run(run_id: str, folder: str, hosts: Collection[str]) -> bool:

@@ -232,8 +232,8 @@ def _save_last(result: CommandResult, own: SavedResult) -> tuple[SavedResult, li
         return own, []
     if not own.complete and result.begin.command != ROLLBACK:
         enter_failure(folder, result.begin.command)
-    elif result.is_write and result.runs:
-        enter_success(folder)
+    elif result.begin.command != ROLLBACK:
+        enter_success(folder, result.begin.command, result.is_write and bool(result.runs))
     try:
         saved, path = save(result, own)
         if result.is_write:

@@ -198,11 +198,25 @@ class FleetRuns:
         """Return whether a node knows a run."""
         return run_id in self._times
 
+    def has_only_stored(self, run_id: str) -> bool:
+        """Return whether a run has written nothing but newer objects, on each node that knows it."""
+        return all(_kept_writes(run) == [OBJECTS] for runs in self._runs.values() for run in runs
+                   if run["run_id"] == run_id)
+
     def earlier_undo(self) -> list[str]:
         """Return the lines about the newest run that some node can still undo."""
         undoable = [run_id for run_ids in self._undoable.values() for run_id in run_ids[-1:] if run_id]
         earlier = max(undoable, key=self._times.__getitem__, default="")
-        return [f"To undo the earlier {self.describe(earlier)}:", f"  {rollback_command(earlier)}"] if earlier else []
+        if not earlier:
+            return []
+        try:
+            self.choose(earlier)
+            hosts = []
+        except SelectionError:
+            hosts = [host for host, run_ids in self._undoable.items() if earlier in run_ids]
+        where = f" on {compact_hosts(hosts)}, where that is still possible" if hosts else ""
+        return [*self._later_change_lines(earlier), f"To undo the earlier {self.describe(earlier)}{where}:",
+                f"  {rollback_command(earlier, hosts)}"]
 
     def passed_over(self, choices: Mapping[str, Choice]) -> list[str]:
         """Return a line about the newest run without an undo that has followed a run which these choices undo."""

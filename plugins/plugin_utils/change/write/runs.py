@@ -98,10 +98,15 @@ def note_early_entry() -> None:
     STATE.has_early_entry.set(True)
 
 
-def enter_success(folder: str) -> None:
-    """Note that the next command is unknown, if this one could have failed without an entry, as behind an include."""
-    if not STATE.has_early_entry.get():
-        with suppress(OSError, StateError), edited_log(folder) as log:
+def enter_success(folder: str, command: str, has_runs: bool) -> None:
+    """Note that the running command has succeeded.
+
+    If it could have failed without an entry, as behind an include, so can the next one. A rollback must then not take
+    the runs of this command for those of the last one.
+    """
+    with suppress(OSError, StateError), edited_log(folder) as log:
+        log.add(LoggedCommand(_own_id(command), command, time.time(), has_succeeded=True))
+        if has_runs and not STATE.has_early_entry.get():
             log.commands.append(UNKNOWN_COMMAND)
 
 

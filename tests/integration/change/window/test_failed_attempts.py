@@ -25,13 +25,13 @@ def fleet(make_fleet, request):
     return fleet
 
 
-def assert_kept(fleet, *options):
+def assert_kept(fleet, *options, has_succeeded=False):
     """Run a rollback that must change nothing, and return the id in the command that it prints."""
     before = fleet.saves()
-    done = fleet.playbook("rollback", *options).ok()
-    assert fleet.saves() == before
-    assert "before it armed a guard" in done.flat
-    return re.search(r"metal.nodenet.rollback -e nodenet_rollback_run=(\S+)", done.stdout)[1]
+    done = fleet.playbook("rollback", *options)
+    assert fleet.saves() == before and done.code == (2 if has_succeeded else 0), done.text
+    assert ("has succeeded, and has changed nothing" if has_succeeded else "before it armed a guard") in done.flat
+    return re.search(r"metal.nodenet.rollback -e nodenet_rollback_run=([\w-]+)", done.stdout)[1]
 
 
 def has_rules(fleet):
@@ -69,7 +69,7 @@ def test_a_failure_with_limit_keeps_the_good_run_on_all_nodes(fleet):
     # A success on other hosts says nothing about this failure.
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
     fleet.playbook("apply", "--limit", "node1").ok()
-    assert_kept(fleet, "--limit", "node1")
+    assert_kept(fleet, "--limit", "node1", has_succeeded=True)
 
 
 def test_an_apply_that_is_interrupted_or_changes_nothing_keeps_the_good_run(fleet):
@@ -81,7 +81,9 @@ def test_an_apply_that_is_interrupted_or_changes_nothing_keeps_the_good_run(flee
         fleet.write(".nodenet/log.json", good)
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
     fleet.playbook("apply").ok()
-    assert_kept(fleet)
+    run_id = assert_kept(fleet, has_succeeded=True)
+    fleet.playbook("rollback", nodenet_rollback_run=run_id).ok()
+    assert not has_rules(fleet)
 
 
 FAIL = {"ansible.builtin.fail": None}

@@ -40,6 +40,8 @@ class LoggedCommand(NamedTuple):
     started: float = 0
     #: The hosts of each guarded run that it has begun, the oldest run first.
     runs: Mapping[str, Sequence[str]] = {}
+    #: Whether it is known to have ended with success. A rollback after it then answers no failure.
+    has_succeeded: bool = False
 
 
 class UndoneChange(NamedTuple):
@@ -75,11 +77,12 @@ class CommandLog:
         return {run_id: hosts for logged in self.commands for run_id, hosts in logged.runs.items()}
 
     def add(self, command: LoggedCommand) -> None:
-        """Add a command. One that the log has keeps its place, and gains the runs."""
+        """Add a command. One that the log has keeps its place, gains the runs, and gets the new outcome."""
         for position, known in enumerate(self.commands):
             if known.id == command.id:
                 runs = {run_id: sorted({*known.runs.get(run_id, ()), *hosts}) for run_id, hosts in command.runs.items()}
-                self.commands[position] = known._replace(runs={**known.runs, **runs})
+                self.commands[position] = known._replace(runs={**known.runs, **runs},
+                                                         has_succeeded=command.has_succeeded)
                 return
         self.commands.append(command)
 
@@ -152,7 +155,8 @@ def _load(log: CommandLog, path: Path, kind: Format, add: Callable[[CommandLog, 
 
 def _add_stored(log: CommandLog, stored: Content) -> None:
     log.commands += [LoggedCommand(str(entry["id"]), str(entry["command"]), float(entry["started"]),
-                                   {run_id: list(map(str, hosts)) for run_id, hosts in entry["runs"].items()})
+                                   {run_id: list(map(str, hosts)) for run_id, hosts in entry["runs"].items()},
+                                   bool(entry.get("has_succeeded")))
                      for entry in stored["commands"]]
     _add_changes(log, stored["rolled_back"])
 

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.last_co
     RollbackHosts,
     _is_last_run,
     run_to_undo,
+    select_run,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.run_selection import FleetRuns, SelectionError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.write.saved.log import read_log
@@ -84,6 +85,32 @@ def test_a_command_that_fails_after_another_has_succeeded_is_the_newest(controll
     runs.enter_failure(controller.folder, "role")
     with pytest.raises(NothingWrittenError, match="before it armed a guard"):
         controller.undoes(a={"good": 1})
+
+
+def confirmed(run_id, since, wrote="rules", has_snapshot=True):
+    return {"run_id": run_id, "since": since, "outcome": "confirmed", "has_snapshot": has_snapshot, "wrote": [wrote],
+            "was_confirmed": False, "edited": [], "later_edit": None, "later_changes": []}
+
+
+@pytest.mark.parametrize(("run_ids", "later"), [
+    ([], []), (["unchanged"], []), (["stored"], [confirmed("stored", 2, "objects", has_snapshot=False)])])
+def test_after_a_success_without_changes_the_rollback_fails_with_the_last_change(controller, run_ids, later):
+    fleet = FleetRuns({"a": {"clock": 100, "undoable": ["good"], "runs": [confirmed("good", 1), *later]}})
+    controller.command("1", "good")
+    controller.command("2", *run_ids)
+    runs.enter_success(controller.folder, "role", has_runs=False)
+    with pytest.raises(SelectionError, match="has succeeded, and has changed nothing") as error:
+        select_run(fleet, "newest", controller.folder, RollbackHosts(["a"]), is_check=False)
+    assert error.value.lines[-1].endswith("nodenet_rollback_run=good") and fleet.choose("good")["a"].undo
+    # A later playbook of the same command fails.
+    runs.enter_failure(controller.folder, "role")
+    assert not select_run(fleet, "newest", controller.folder, RollbackHosts(["a"]), is_check=False)[0]["a"].undo
+
+
+def test_the_command_for_the_last_change_leaves_out_the_nodes_that_would_refuse_it():
+    fleet = FleetRuns({"a": {"clock": 100, "undoable": ["good"], "runs": [confirmed("good", 1)]},
+                       "b": {"clock": 100, "undoable": [], "runs": [confirmed("good", 1, has_snapshot=False)]}})
+    assert fleet.earlier_undo()[-1].endswith("nodenet_rollback_run=good --limit a")
 
 
 def test_the_log_stays_small_and_keeps_the_last_write(controller):
