@@ -35,7 +35,7 @@ class RollbackHosts(NamedTuple):
 
 
 class NothingWrittenError(Exception):
-    """The newest command has not succeeded, and has no run that these nodes know. The message says which command that is."""
+    """The newest command has not succeeded, and has no run that these nodes know. The message names it."""
 
 
 def select_run(fleet: FleetRuns, given: str, folder: str, hosts: RollbackHosts,
