@@ -78,12 +78,13 @@ def _answer(module: AnsibleModule) -> StepResult:
     outlook = compare_traffic(run, request if needs_outlook else None)
     effects = module.params["effects"]
     effect_warnings = warnings_about_effects(run, effects["sysctls"]) if effects and not outlook else []
+    built_in, untried = built_in_trials(run, request["built_in"]) if request and request.get("built_in") else ("", "")
     return {"step_results": run.results, "checked": run.checked, "kube_proxy_mode": run.proxy_mode,
             "remembering": remembering, "differing": differing, "outlook": outlook,
             "other_guard": other_guard(steps), "effect_warnings": effect_warnings, "machine": machine_identity(),
             "noted_runs": read_noted_runs(module.params["noted_runs"]),
             "used_names": read_used_names(module.params["plain_names"]),
-            "built_in": built_in_trials(run, request["built_in"]) if request and request.get("built_in") else ""}
+            "built_in": built_in, "untried": untried}
 
 
 def _note_pods(rows: Sequence[Sequence[Any]] | None) -> None:

@@ -14,12 +14,13 @@ from ..expectations.results import as_json, module_with_objects
 from ..expectations.trials.built_in import built_in_order
 from ..expectations.trials.records import TrialSet
 from ..node_state.from_kernel import KernelState
+from ..reconcile.owner import SERVICE_MODULE
 from ..runs.module_run import validated_run
 from .run_objects import objects_of_run
 
 
-def find_built_in(runs: Mapping[str, Mapping[str, Any]], request: Mapping[str, Any]) -> str:
-    """Return the ``TrialSet`` with the built-in connections of this node; an empty text if it can try none.
+def find_built_in(runs: Mapping[str, Mapping[str, Any]], request: Mapping[str, Any]) -> tuple[str, str]:
+    """Return the fields of ``BuiltInOrder`` for this node. The order is JSON, or empty if the node can try nothing.
 
     ``runs``: the options of each module. ``request``: ``node_names`` and ``pools``. Raises ``NetfilterError``.
     """
@@ -27,5 +28,5 @@ def find_built_in(runs: Mapping[str, Mapping[str, Any]], request: Mapping[str, A
     order = TrialSet(0, pools=request["pools"],
                      pod_networks=valid_networks(value_at(runs[module], "detect_local", "cidrs")))
     objects = objects_of_run(node, *validated_run(module, runs[module]))
-    order = built_in_order(node, objects, request["node_names"], order)
-    return as_json(order) if order.entries else ""
+    order, untried = built_in_order(node, objects, request["node_names"], order, SERVICE_MODULE in runs)
+    return as_json(order) if order.entries else "", untried

@@ -47,7 +47,7 @@ class NodeClients:
         if not entry.is_own or source == OUTSIDE:
             return []
         if source == PODS:
-            return self._by_pool(self._pods, family) or [[]]
+            return self._by_pool(self.pods, family) or [[]]
         if entry.expectation.is_of_namespace:
             choices = self._with_addresses(entry.sources, family) if entry.sources else []
             return choices or ([[]] if self._order.node in entry.client_nodes else [])
@@ -64,7 +64,7 @@ class NodeClients:
         """Return the pods of a trial's entry that have the family and the pools of its source."""
         entry = next(entry for entry in self._order.entries if entry.expectation.text == trial.entry)
         named = NetworkAddresses(entry.sources or _EVERYWHERE)
-        return [pod for pod in self._pods if pod.address in named
+        return [pod for pod in self.pods if pod.address in named
                 and family_in(pod.address) == family_in(trial.source)
                 and self._pools_of(pod.address) == self._pools_of(trial.source)]
 
@@ -75,7 +75,7 @@ class NodeClients:
         named = NetworkAddresses(sources)
         own = [[Source(address)] for address in local_addresses()
                if address in named and family_in(address) == family and not is_forbidden(address)]
-        return [*self._by_pool([pod for pod in self._pods if pod.address in named], family), *own[:1]]
+        return [*self._by_pool([pod for pod in self.pods if pod.address in named], family), *own[:1]]
 
     def _by_pool(self, pods: Iterable[Source], family: str) -> list[list[Source]]:
         groups = defaultdict(list)
@@ -89,7 +89,7 @@ class NodeClients:
         return [NetworkAddresses([pool]) for pool in self._order.pools]
 
     @cached_property
-    def _pods(self) -> list[Source]:
+    def pods(self) -> list[Source]:
         """The pods, without other containers and virtual machines that have a link to the node."""
         network = self._node.read(NETWORK)
         known = NetworkAddresses([*self._order.pools, *self._order.pod_networks])

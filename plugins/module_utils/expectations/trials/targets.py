@@ -117,7 +117,7 @@ class TargetFinder:
             return f"{new.protocol.upper()} is not sent"
         for address in (new.address, old.address, *(backend.address for backend in (*new.backends, *old.backends))):
             if is_forbidden(address):
-                return f"{address} is a link-local, loopback, multicast or metadata address"
+                return why_forbidden(address)
         if any(text == expectation.text and label in ("", new.label) for text, label in self._order.accepted):
             return "its break is accepted"
         if new.address in self._order.released:
@@ -198,6 +198,11 @@ class TargetFinder:
         addresses = [address for node in sorted(others, key=self._distance)
                      for address in self._layout.node_addresses(node) if not is_forbidden(address)]
         return of_family(addresses, family)[:1]
+
+
+def why_forbidden(address: str) -> str:
+    """Return the gap for an address to which nothing is ever sent."""
+    return f"{address} is a link-local, loopback, multicast or metadata address"
 
 
 def _why_unsendable(expectation: Expectation) -> str:

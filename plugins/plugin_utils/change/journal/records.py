@@ -180,6 +180,8 @@ class Prepared(BatchRecord):
     reach: Sequence[Any] = ()
     #: Each ``SystemChange`` of its review.
     system: Sequence[Sequence[str]] = ()
+    #: The built-in connections that it cannot try, with the reasons. Empty if the user's entries are counted instead.
+    untried: str = ""
 
 
 @dataclass(frozen=True)

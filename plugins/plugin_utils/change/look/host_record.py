@@ -47,6 +47,8 @@ class HostRecord:
     effect_warnings: list[str] = field(default_factory=list)
     #: The ``TrialSet`` with the built-in connections that the node can try, as JSON; empty if there are none.
     built_in: str = ""
+    #: The built-in connections that it cannot try, with the reasons.
+    untried: str = ""
     #: What the steps besides the modules change, and the state in which they leave the host.
     system_changes: list[SystemChange] = field(default_factory=list)
     end_state: list[HostItem] = field(default_factory=list)

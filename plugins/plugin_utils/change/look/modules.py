@@ -97,6 +97,7 @@ class NodeModules:
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
         record.effect_warnings, record.built_in = plain(fields["effect_warnings"]), plain(fields["built_in"])
+        record.untried = plain(fields["untried"])
         if fields.get("machine") and not (has_saves or settings.is_removal):
             STATE.machine_identities.set(self.host, str(fields["machine"]))
         record.work = [step for step, known in results.items()

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from ..journal.result import CommandResult
 from .trials.batch import SenderTrials
+from .trials.built_in import about_untried
 from .trials.results import trials_in_brief
 from .undo_advice import own_rollbacks, partial_undo_advice, undo_advice, what_undo_leaves
 
@@ -23,7 +24,7 @@ def brief_end(result: CommandResult, senders: Sequence[SenderTrials], unfinished
     leaves, partial = list(what_undo_leaves(result)), list(partial_undo_advice(result))
     # Two commands cannot share a line.
     topics = [unfinished, tried if has_warning else [], leaves, partial if len(partial) == 1 else [],
-              [] if has_warning else tried, list(own_rollbacks(result))]
+              [] if has_warning else tried, list(own_rollbacks(result)), about_untried(result)]
     return [*fitted(topics, room), *undo_advice(result, has_undone_batch=False)]
 
 

@@ -84,16 +84,17 @@ class BatchNode:
         modules, window = self._modules, self._window
         record, changes = modules.record, judged_changes(modules)
         waves, is_guarded = RunningBatch.of(running_batch()).waves, record.changes_traffic and window.has_guard
-        has_trials = (record.changes_traffic and _can_try(record, modules.settings)
-                      and ChangeKind.of(changes) < ChangeKind.NO_RULES)
+        can_break = record.changes_traffic and ChangeKind.of(changes) < ChangeKind.NO_RULES
+        has_trials = can_break and _can_try(record, modules.settings)
+        untried = record.untried if can_break and not modules.settings.expectations.entries else ""
         probes, probe_tasks = (window.probes, window.probe_tasks) if record.changes_traffic else ([], "")
         seconds = max(LEAST_SECONDS, window.guard_seconds(waves) / waves * _SHARE_OF_GUARD)
         if has_trials and (error := prepare_trials(modules, changes, seconds)):
             return {"failed": True, "msg": f"{_UNTRIED[BatchStep.TRY_BEFORE]}: {error}"}
         writes = bool(record.work) or modules.settings.is_removal
         enter_of_batch(records.Prepared(writes, is_guarded, has_trials, bool(probes or probe_tasks),
-                                        marks_of(changes.modules), modules.settings.reach, record.system_changes),
-                       self.host)
+                                        marks_of(changes.modules), modules.settings.reach, record.system_changes,
+                                        untried), self.host)
         if not has_trials:
             self._warn_if_too_slow(0)
         return {"probes": probes, "probe_tasks": probe_tasks, "python": record.python}

@@ -47,6 +47,7 @@ from .saved.earlier import with_earlier
 from .saved.files import folder_lock, last_result, remove_last_result, save_result
 from .saved.markdown import result_markdown, undo_lines, unfinished_text
 from .trials.batch import take_senders
+from .trials.built_in import about_untried
 from .trials.results import summarise_trials, trial_data
 from .undo_advice import (
     all_undo_commands,
@@ -125,7 +126,7 @@ def finish_result(run: RunState, has_succeeded: bool) -> LastLines:
         return LastLines(list(map(masked, result.notes)), list(describe_guards(own_guards(result), result)), [],
                          _stranded(result))
     senders = take_senders()
-    tried = summarise_trials(senders)
+    tried = [*summarise_trials(senders), *about_untried(result)]
     own = replace(own_result(result), expectations=[line.strip() for line in tried], trials=trial_data(senders))
     saved, about_file = _save_last(result, own)
     lines = OutcomeTable(result.outcomes, result.begin.is_check).format(Display().columns).splitlines()

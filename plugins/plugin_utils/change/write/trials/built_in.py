@@ -12,6 +12,7 @@ from .....module_utils.expectations.expectation import PODS, Expectation, Expect
 from .....module_utils.expectations.trials.records import EntryTargets, ExpectedTrial
 from ....common.report.host_ranges import compact_hosts
 from ....common.report.values import first_of
+from ...journal.result import CommandResult
 from ...records.store import VerdictNotes
 from .batch import SenderTrials
 
@@ -37,8 +38,8 @@ def _covers(own: ExpectedTarget, built_in: EntryTargets) -> bool:
 
 
 def built_in_trials(sender: SenderTrials) -> Iterator[tuple[str, ExpectedTrial]]:
-    """Yield the built-in trials of a sender, each with its Service."""
-    services = {entry.expectation.text: entry.expectation.target.name
+    """Yield the built-in trials of a sender, each with its Service, or with its address if that has no known name."""
+    services = {entry.expectation.text: entry.expectation.target.name or entry.expectation.target.address
                 for entry in sender.order.entries if entry.is_built_in}
     return ((services[trial.entry], trial) for trial in sender.order.trials if trial.entry in services)
 
@@ -49,6 +50,17 @@ def without_built_in(sender: SenderTrials) -> SenderTrials:
     others = {trial.entry for _service, trial in built_in_trials(sender)}
     trials = [trial for trial in sender.order.trials if trial.entry not in others]
     return sender._replace(order=sender.order._replace(entries=entries, trials=trials))
+
+
+def about_untried(result: CommandResult) -> list[str]:
+    """Return one line about what written hosts had no way to try; none if each could try both Services."""
+    hosts_by_text = defaultdict(list)
+    for name, host in sorted(result.hosts.items()):
+        for member in (turn.member for turn in host.turns[-1:]):
+            if member.is_write_sent and member.turn.untried:
+                hosts_by_text[member.turn.untried].append(name)
+    texts = [f"on {compact_hosts(hosts)}: {text}" for text, hosts in hosts_by_text.items()]
+    return [f"Not tried {first_of(texts, '; ')}"] if texts else []
 
 
 def about_built_in(senders: Sequence[SenderTrials]) -> list[str]:
