@@ -18,8 +18,9 @@ from ..agent.commit_confirm.agent_check import check_guard
 from ..agent.commit_confirm.arming import arm
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
+from ..agent.commit_confirm.ended_runs import run_to_undo, warn_about_later_changes
 from ..agent.commit_confirm.guard import ArmedGuard
-from ..agent.commit_confirm.history import History, describe_later, last_outcome, status, why_not_armed
+from ..agent.commit_confirm.history import History, last_outcome, status, why_not_armed
 from ..agent.commit_confirm.steps import diff_steps
 from ..agent.installation import install
 from ..agent.installed_agent import check_agent
@@ -176,39 +177,9 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
         if options.run:
             _tell_rollbacks(options, options.run)
         history = History(state_dir)
-        run = _ended_run(options, history, current)
+        run = run_to_undo(state_dir, history, current, options.run, options.may_undo_confirmed)
         result = _undo(options, history, run, warn, messages) if run else _not_rolled_back(options, current)
         return {**result, **_own_reason(options)}
-
-
-def _ended_run(options: GuardOptions, history: History, current: ArmedGuard | None) -> runs.Run | None:
-    """Return the run to undo; None if there is nothing to do. Raises ``StateError`` if something is in the way."""
-    state_dir = options.directory
-    run = runs.newest(history.runs, options.run) if options.run else history.last_change
-    if not (run or options.run):
-        raise StateError("there is no previous state to roll back to: no run that changed this node was confirmed")
-    # Without this option, the task is the answer to a failure, which may come after the next run has begun.
-    if run is None or not (options.may_undo_confirmed
-                           or (run.outcome == runs.ROLLED_BACK and not guard.is_unfinished(state_dir))):
-        return None
-    if run.outcome == runs.CONFIRMED and run.is_change:
-        _check_undoable(history, run)
-    elif not history.open_modules(run):
-        return None
-    if current is not None:
-        raise StateError(guard.guarded_by(state_dir, current))
-    if rollback.interrupted_undo(state_dir, history) not in (None, run):
-        guard.check_no_rollback(state_dir)
-    return run
-
-
-def _check_undoable(history: History, run: runs.Run) -> None:
-    if not run.snapshot:
-        raise StateError(f"run_id: run {run.run_id} cannot be undone, because later runs have changed the node, and "
-                         "the state before it is gone.")
-    if later := history.later_edit(run):
-        raise StateError(f"run_id: run {run.run_id} cannot be undone, because run {later.run_id} has edited "
-                         f"{', '.join(sorted({*run.edited} & {*later.edited}))} since. Undo that run first.")
 
 
 def _undo(options: GuardOptions, history: History, run: runs.Run, warn: Warn, messages: list[str]) -> Result:
@@ -217,7 +188,7 @@ def _undo(options: GuardOptions, history: History, run: runs.Run, warn: Warn, me
     plan = rollback.again_after_hang(
         partial(rollback.plan_undo, state_dir, history, run, options.lock_timeout, options.takeover), messages.append)
     if is_confirmed:
-        _warn_about_later_changes(options, history, run, warn)
+        warn_about_later_changes(history, run, options.run, warn)
     if not options.check_mode:
         check_agent(state_dir)
 
@@ -232,18 +203,6 @@ def _undo(options: GuardOptions, history: History, run: runs.Run, warn: Warn, me
                              f"{join_first(plan.dead_endpoints, 5)}. Restore the old variables, export the cluster "
                              "again, and write that.", {**result, "dead_endpoints": list(plan.dead_endpoints)})
     return result
-
-
-def _warn_about_later_changes(options: GuardOptions, history: History, run: runs.Run, warn: Warn) -> None:
-    """Warn if the undo of a confirmed run takes back more than that run, or is not that of the newest one."""
-    if undone := [describe_later(change) for change in history.later_result(run) if change["in_rollback"]]:
-        warn(f"the rollback also undoes later changes without a guard: {', '.join(undone)}.")
-    for passed in [] if options.run else [later for later in history.after(run) if later.kinds()][-1:]:
-        warn(f"the rollback passes over the later run {passed.run_id}, which has written only "
-             f"{' and '.join(passed.kinds())}.")
-    if not run.has_all_later:
-        warn("an earlier release has confirmed this run, and has not noted later tasks without remember. If such "
-             "a task has changed the rules of the same modules, the rollback undoes that, too.")
 
 
 def _carry_out(options: GuardOptions, plan: rollback.RollbackPlan, write: Callable[[Warn], None], warn: Warn,
