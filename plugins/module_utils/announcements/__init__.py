@@ -25,6 +25,7 @@ last.
    the controller joins what they have heard (``fleet_answers.py``).
 
 The addresses of egress entries are announced in the same way. This package knows no options, objects or locks, and
-refuses no run. Its users are ``reconcile/own_table/dataplane.py``, ``agent/follow/held_addresses.py``,
-``harms/answered_addresses.py`` and ``audit/link_answers.py``. This file imports nothing, so each loads only its part.
+judges no harm. Its users are ``reconcile/own_table/dataplane.py``, ``agent/follow/held_addresses.py``,
+``detectors/answered_addresses.py`` and ``audit/link_answers.py``. This file imports nothing, so each user loads only
+its part.
 """
