@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Any
 
+from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.agent.last_applied import MODULE_ORDER
@@ -104,5 +105,6 @@ class ActionModule(ActionBase):
         """Return the options with the defaults that only a user's own task has. Raises ``AnsibleActionFail``."""
         values = {**options.values, **loop_options(self._task, module, options.values, variables.raw)}
         if values.get("refuse", True) and values.get("state", "present") == "present":
-            values["default_refusal"] = {"connection": server_of(self, variables)}
+            values["default_refusal"] = {"connection": server_of(self, variables),
+                                         "remembers": boolean(values.get("remember"), strict=False)}
         return options._replace(values=values)

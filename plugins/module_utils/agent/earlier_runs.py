@@ -23,9 +23,9 @@ from .last_applied import Configuration
 from .last_input import forget_params
 from .result_cache import has_tables_of
 
-#: See ``endpoint_pods.py``.
-ENDPOINTS = "endpoints"
-_RECORDS = ("explicit", "origins", ENDPOINTS)
+#: See ``endpoint_pods.py`` and ``role_entries.py``.
+ENDPOINTS, ROLE = "endpoints", "role"
+_RECORDS = ("explicit", "origins", ENDPOINTS, ROLE)
 
 
 def last_configuration(state_dir: StateDir, module: str, guarded: bool = False) -> Configuration:

@@ -63,6 +63,8 @@ class Configuration(NamedTuple):
     kept: Mapping[str, Any] | None = None
     #: How many runs have written the objects of their cluster file because the node's follower had no current ones.
     generation: int = 0
+    #: Which entries a role has written; see ``role_entries.py``. None if that is unknown.
+    role_note: Mapping[str, Any] | None = None
 
     @property
     def source(self) -> str:
@@ -165,7 +167,7 @@ class Configuration(NamedTuple):
             return {"module": self.module, "removed": True}
         return {"module": self.module, "params": self.params, "explicit": self.explicit,
                 "cluster_sha256": self.cluster_sha256, "markers": dict(self.markers or {}),
-                "kept": dict(self.kept or {}), "generation": self.generation}
+                "kept": dict(self.kept or {}), "generation": self.generation, "role_note": self.role_note}
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any], path: str, module: str) -> Configuration:
@@ -180,10 +182,11 @@ class Configuration(NamedTuple):
         explicit = found.get("explicit")
         if explicit is not None and not (isinstance(explicit, list) and all(isinstance(one, str) for one in explicit)):
             raise StateError(f"{path} is damaged: explicit is {explicit!r}")
-        for key, kind in (("kept", dict), ("generation", int)):
+        for key, kind in (("kept", dict), ("generation", int), ("role_note", (dict, type(None)))):
             if not isinstance(found.get(key), kind):
                 raise StateError(f"{path} is damaged: {key} is {found.get(key)!r}")
-        return cls(module, params, sha256, markers, explicit, found["kept"], found["generation"])
+        return cls(module, params, sha256, markers, explicit, found["kept"], found["generation"],
+                   found.get("role_note"))
 
 
 def cluster_options(old: Mapping[str, Any], new: Mapping[str, Any]) -> list[str]:

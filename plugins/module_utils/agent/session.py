@@ -62,6 +62,7 @@ from .pod_entries import (
     write_unstored,
 )
 from .result_cache import ResultCache, is_cacheable
+from .role_entries import record_role_note, role_entries
 from .taken_over import has_other_objects, note_handover, options_before
 from .unread_objects import differs_only_in_unread_objects
 
@@ -127,13 +128,15 @@ class _Session:
             task = with_stored_cluster(task, self._stored, state_dir)
         detection = detect_options(module, task, context, earlier, self._followed_objects)
         self._task, self._earlier = task, earlier
+        of_role = role_entries(task, detection, self._stored, context.has_verdict)
+        context.taken_from_role = of_role.taken
         self._module, self._detection, self._state_dir = module, detection, state_dir
         self._context = context.with_options(detection.run_options)
         self._params, self._options = detection.params, self._context.options
         self._is_guarded = self._options.guard is not None
         #: What the node will store. The steps add what they learn from the rules.
         self._configuration = Configuration.of(module.name, detection.params, detection.explicit)._replace(
-            generation=self._stored.generation)
+            generation=self._stored.generation, role_note=of_role.note)
         #: Whether the run has another last-applied configuration. None until ``_commit`` has run.
         self._remembered: bool | None = None
         #: The result of the module's ``input_check``. None until ``_build`` has run.
@@ -368,6 +371,7 @@ class _Session:
 
             note_endpoint_pods(self._configuration)
         record_run(stored.module, detection)
+        record_role_note(stored.module, self._configuration.role_note or {})
         record_input(stored.module, task, detection.params)
         if self._followed_objects is None:
             record_stamp(task)

@@ -45,6 +45,8 @@ class HarmKind(TextEnum):
     EXTERNAL_IP = "external IP"
     #: An edit drops the entry of a pod that has no rule yet.
     DROPPED = "dropped entry"
+    #: A user's task removes an entry that a role has written.
+    TAKEN_FROM_ROLE = "taken from the role"
     #: An edit of an ingress entry lets more clients in, or keeps out one that has a tracked connection.
     OPENED = "opened ports"
     KEPT_OUT = "clients kept out"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import copy
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
@@ -108,6 +108,8 @@ class RunContext:
         self.misspelled_name = ""
         #: True in a role, whose verdict knows what the run does on all hosts.
         self.has_verdict = False
+        #: The entries that a role has written, and that a user's task removes without naming them.
+        self.taken_from_role: Collection[str] = ()
         #: If a role asks for it, ``detect`` puts here what the node tells new nodes about kube-proxy's options.
         self.offer: dict[str, Any] = {}
         #: The fields of the result about the harms of the plan, and the edits of ingress entries.

@@ -50,7 +50,8 @@ class RunOptions(OptionTable):
     expect_followed: bool | None = option("bool")
     #: ``host`` and ``port`` of Ansible's connection. See ``lockout.py``.
     keep_reachable: Mapping[str, Any] | None = option("dict")
-    #: Set for a user's task, unless ``refuse`` is empty. Its key ``connection`` is like ``keep_reachable``.
+    #: Set for a user's task, unless ``refuse`` is empty. Its key ``connection`` is like ``keep_reachable``, and
+    #: ``remembers`` says whether the task itself sets ``remember``.
     default_refusal: Mapping[str, Any] | None = option("dict")
     #: With ``state: absent``: a running kube-proxy or Felix keeps its rules, and that is no error.
     leave_to_owner: bool | None = option("bool")

@@ -188,8 +188,8 @@ def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions
 
 def _check_plan(module: str, harms: list[Harm], plan: RunPlan, context: RunContext) -> None:
     """Raise ``NetfilterError`` if the gate refuses a plan. Add the harms for the verdict to the list."""
-    # After a flush, an edit of ingress entries can change only the stored list.
-    if plan or (module == INGRESS_MODULE and not context.has_verdict):
+    # An edit can change only the stored list: after a flush, or if the pod of an entry is on another node.
+    if plan or context.taken_from_role or (module == INGRESS_MODULE and not context.has_verdict):
         # A run without changes loads no code that compares traffic.
         from .node_gate import check_plan
 

@@ -17,10 +17,12 @@ from ..detectors.answered_addresses import answered_addresses
 from ..detectors.blocked_pods import blocked_pods
 from ..detectors.ingress import edit_of, ingress_lockouts
 from ..detectors.lockout import find_lockouts, lockout_text
+from ..harms.cause import Cause
 from ..harms.connections import read_traffic
 from ..harms.gate import BY_CAUSE, Gate, refused_on_node
 from ..harms.harm import Harm, HarmKind
 from ..harms.of_connections import gap_harm, lost_connections, other_effects
+from ..messages import first_names
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..reconcile.context import RunContext
@@ -38,9 +40,14 @@ def check_plan(module: str, plan: RunPlan, context: RunContext) -> list[Harm]:
     is_default = options.refuse is None and options.default_refusal is not None
     gate = Gate([BY_CAUSE] if is_default else options.refuse or ())
     with context.timer.phase("traffic"):
-        harms = list(_of_filter(plan, context, gate) if module == INGRESS_MODULE
-                     else _of_rules(module, plan, context, gate))
-        lockouts = _lockouts_of_step(plan, context) if module != INGRESS_MODULE else []
+        harms = [Harm(HarmKind.TAKEN_FROM_ROLE, name, "a role has written it", Cause.EDIT)
+                 for name in context.taken_from_role]
+        lockouts = []
+        if module == INGRESS_MODULE:
+            harms += _of_filter(plan, context, gate)
+        elif plan:
+            harms += _of_rules(module, plan, context, gate)
+            lockouts = _lockouts_of_step(plan, context)
     # Only the controller knows the accepted names.
     if refused := refused_on_node(harms if options.check_mode else [*lockouts, *harms], gate):
         raise NetfilterError(_message(refused, gate, context))
@@ -108,4 +115,8 @@ def _message(refused: Sequence[Harm], gate: Gate, context: RunContext) -> str:
     text = lockout_text(harm) if harm.kind == HarmKind.LOCKOUT else harm.text
     if harm.kind in (HarmKind.OPENED, HarmKind.KEPT_OUT):
         text = f"ingress entry {harm.subject}: {text}"
+    if harm.kind == HarmKind.TAKEN_FROM_ROLE:
+        single = ", or set exclusive: false" if "exclusive" in context.options.table() else ""
+        text = (f"this task would remove {first_names(list(context.taken_from_role))}, which a role has written. To "
+                f"keep them, move the entries of the task to the role's variables{single}")
     return f"{text}. Nothing was written. If this is intended, give the task refuse: []"

@@ -82,7 +82,7 @@ def _with_losses_by_host(old: Content) -> Content:
 #: Version 12 can name pods without any objects, and with ``*`` at the end. ``named_pods`` and mappings with
 #: ``is_named`` can have a UID.
 #: Version 13 adds the module ``ingress_filter``. An older agent would leave its ports open.
-#: Version 14 adds the markers ``contents``. An older file gets them when it is stored or restored again.
+#: Version 14 adds the markers ``contents``, and ``role_note``. An older file gets them when it is stored again.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
     lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old)), dict,
@@ -96,11 +96,12 @@ LAST_APPLIED = Format("last-applied configuration", [
 #: Version 9 adds ``unstored``, and ``pods`` is only the list.
 #: Version 10 adds ``endpoints`` to the records of options, and ``unstored`` can have each module.
 #: Version 11 can have the part of ``ingress_filter``, which an older agent would not restore.
+#: Version 12 adds ``role`` to the records of options.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
     version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
     lambda old: {**old, "options": {}}, lambda old: {**old, "taken_over": {}}, dict,
     lambda old: {**old, "nodenet": {"ipv4": None, "ipv6": None}, "pods": {}},
-    lambda old: {**old, "unstored": {}, "pods": old["pods"].get("record", {}).get("pods", [])}, dict, dict])
+    lambda old: {**old, "unstored": {}, "pods": old["pods"].get("record", {}).get("pods", [])}, dict, dict, dict])
 GUARD_RECORD = Format("guard record")
 RUN_RECORDS = Format("records of runs")
 #: These five are only read. The records of runs take their content, and replace them; see ``agent/older_runs.py``.

@@ -21,7 +21,7 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
         "agent/follow/saved_objects", "agent/pod_unit", "agent/pod_service",
         "trace/evaluate/rule_set", "agent/session", "review/outlook", "agent/commit_confirm/rollback",
-        "agent/taken_over", "detectors/lockout", "commands/trials", "agent/pod_entries",
+        "agent/taken_over", "agent/role_entries", "detectors/lockout", "commands/trials", "agent/pod_entries",
         "felix/iptables/jump_places", "agent/healing/places", "review/service_writer",
         "agent/healing/confirmed", "agent/healing/filter_commands",
         "agent/healing/confirmed_places", "commands/node_audit", "audit/comparison",

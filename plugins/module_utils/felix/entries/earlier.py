@@ -10,7 +10,7 @@ settings, and the ``families`` that the module manages. ``agent/entry_records.py
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
@@ -57,6 +57,16 @@ def new_record(kind: EntryKind[Options], options: Options, objects: Sequence[Any
     params = with_entries(options.with_detected(settings), entries).to_params()
     return {"params": {name: params[name] for name in (options.INPUTS[0], *options.shared_settings())},
             "families": sorted(kept_families)}
+
+
+def entry_names(kind: EntryKind[Options], options: Options, objects: Sequence[Any], families: Sequence[str],
+                earlier: EarlierRuns) -> tuple[Collection[str], Collection[str]]:
+    """Return the addresses or networks of the entries before and after such a run."""
+    before: Collection[str] = ()
+    with suppress(ValueError):
+        before = recorded_entries(kind, options, earlier).contents.entries
+    record = new_record(kind, options, objects, families, earlier)
+    return before, recorded_entries(kind, options, EarlierRuns(record=record)).contents.entries
 
 
 def _of_params(kind: EntryKind[Options], task: Options, params: Mapping[str, Any]) -> RecordedEntries:

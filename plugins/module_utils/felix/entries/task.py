@@ -21,7 +21,7 @@ from ...reconcile.origin import Origin
 from .. import names
 from ..desired import ManagerRules
 from ..options import APPEND, IPTABLES, NFTABLES
-from .earlier import RecordedEntries, new_record, recorded_entries
+from .earlier import RecordedEntries, entry_names, new_record, recorded_entries
 from .existing import existing_entries, listing_of
 from .kind import Contents, Entries, EntryKind, Options, family_of_key, of_families, with_entries
 from .listing import Listing, iptables_listing, nftables_listing
@@ -57,8 +57,8 @@ class _EntryDetector(Generic[Options]):
             detection = replace(detection, warnings=self._unnamed_removals(detection.params, context))
         run_families = context.with_options(detection.run_options).families()
         families = [family for family in run_families if family in (detection.params.families or FAMILIES)]
-        return replace(detection, record=partial(new_record, self.kind, detection.params, detection.objects or (),
-                                                 families, earlier))
+        run = self.kind, detection.params, detection.objects or (), families, earlier
+        return replace(detection, record=partial(new_record, *run), entry_names=partial(entry_names, *run))
 
     def _with_other_entries(self, task: Options, detection: Detection[Options], context: RunContext,
                             earlier: EarlierRuns) -> Detection[Options]:
