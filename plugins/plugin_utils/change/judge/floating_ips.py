@@ -13,13 +13,13 @@ from typing import Any, NamedTuple
 
 from ....module_utils.announcements.link_answer import LinkAnswer
 from ....module_utils.harms.connections import Change
+from ....module_utils.own_table.key_changes import KeyChange, joined_keys, key_changes
 from ....module_utils.own_table.mapping_keys import MappingKeys
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, MAPPING_KEYS
 from ....module_utils.trace.compare.kinds import Failure, PodPlace
 from ...common.cluster.saved_pods import noted_cluster_pods
 from ...common.report.host_ranges import compact_hosts
 from .evidence import HostEvidence
-from .mapping_keys import KeyChange, joined_keys, key_changes
 
 
 class Obstacle(NamedTuple):

@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ....module_utils.harms.harm import HarmKind, Risk
+from ....module_utils.own_table.key_changes import OUTGOING, PORTS, KeyChange, key_effects
 from ....module_utils.reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, MASQUERADED, POOLS
 from ....module_utils.trace.compare.effects import OF_SOURCES, STOPS, Effect
 from ....module_utils.trace.compare.kinds import Failure
@@ -18,7 +19,6 @@ from ...common.report.host_ranges import compact_hosts
 from ...common.report.values import first_of
 from ..judge.evidence import Outlook
 from ..judge.floating_ips import FleetFloatingIP
-from ..judge.mapping_keys import OUTGOING, PORTS, KeyChange, key_effects
 from ..judge.verdict import Verdict
 from .causes import WITHOUT_PODS, CausedChange, Edit, endpoint_addresses
 from .change_warnings import lift_warnings, warnings_of

@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ....module_utils.own_table.mapping_keys import MappingKeys, PortRange, joined_ports
-from ....module_utils.trace.model.ranges import intervals, subtract, union
+from ..trace.model.ranges import intervals, subtract, union
+from .mapping_keys import MappingKeys, PortRange, joined_ports
 
 ANNOUNCE, OUTGOING, PORTS = "announce", "outgoing", "ports"
 #: What happens with each key, and what is lost without it.
