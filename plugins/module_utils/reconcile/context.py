@@ -85,6 +85,8 @@ class RunContext:
         #: The module's part in the collection's own table, beside its main dataplane. A module's ``build`` can set it.
         self.companion: Dataplane | None = None
         self.companion_plans: Sequence[DataplanePlan] = ()
+        #: All plans of the run, for ``check_harm``.
+        self.plans: Sequence[DataplanePlan] = ()
         #: What a user can do if Felix manages the rules. A module's ``build`` can set it.
         self.advice_beside_owner = ""
         #: Whether the node does not begin to announce an address for which another machine answers. A task asks that

@@ -60,6 +60,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
             context.warnings.append(about_others(dataplane.other_programs(), "This run leaves the rules to it"))
             return RunResult(PlanSummary(), timings=context.timer.timings, plans=plans)
         check_plans(plans)
+        context.plans = plans
         result = reconcile(run_plan(plans, context), dataplane.other_programs, context,
                            before_write, lambda written: after_write(written._replace(plans=plans)),
                            lambda: context.source_flows(plans))

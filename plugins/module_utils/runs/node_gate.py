@@ -9,12 +9,13 @@ list is a request to replace the earlier one. The task then looks only for the h
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from functools import cache
 
 from ..detectors.answered_addresses import answered_addresses
 from ..detectors.blocked_pods import blocked_pods
+from ..detectors.entry_losses import entry_losses
+from ..detectors.frontends import frontend_harms
 from ..detectors.ingress import edit_of, ingress_lockouts
 from ..detectors.lockout import find_lockouts, lockout_text
 from ..harms.cause import Cause
@@ -22,16 +23,13 @@ from ..harms.connections import read_traffic
 from ..harms.gate import BY_CAUSE, Gate, refused_on_node
 from ..harms.harm import Harm, HarmKind
 from ..harms.of_connections import gap_harm, lost_connections, other_effects
-from ..messages import first_names
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.traffic import ALL_DESTINATIONS, traffic_on
 from ..trace.compare.effects import LOSSES
-
-#: How many changes an error message names.
-_MAX_TEXTS = 3
+from .refusal_text import refusal_text
 
 
 def check_plan(module: str, plan: RunPlan, context: RunContext) -> list[Harm]:
@@ -50,7 +48,7 @@ def check_plan(module: str, plan: RunPlan, context: RunContext) -> list[Harm]:
             lockouts = _lockouts_of_step(plan, context)
     # Only the controller knows the accepted names.
     if refused := refused_on_node(harms if options.check_mode else [*lockouts, *harms], gate):
-        raise NetfilterError(_message(refused, gate, context))
+        raise NetfilterError(refusal_text(refused, gate, context.options))
     context.warnings += map(lockout_text, lockouts)
     return lockouts
 
@@ -81,8 +79,13 @@ def _of_rules(module: str, plan: RunPlan, context: RunContext, gate: Gate) -> It
         yield from blocked_pods(rules_changes, context)
     if gate.has_own_effects:
         yield from _of_connections(plan, context, gate)
-    if not context.has_verdict and (options.refuse is None or options.refuse):
-        yield from answered_addresses([plan, *context.companion_plans], context)
+    if context.has_verdict:
+        return
+    if LOSSES in gate.refused:
+        yield from frontend_harms(module, context.plans, context, ())
+        yield from entry_losses(context.plans, node)
+    if options.refuse is None or options.refuse:
+        yield from answered_addresses(context.plans, context)
 
 
 def _of_connections(plan: RunPlan, context: RunContext, gate: Gate) -> Iterator[Harm]:
@@ -90,33 +93,3 @@ def _of_connections(plan: RunPlan, context: RunContext, gate: Gate) -> Iterator[
     yield from lost_connections(traffic, lambda _change: None)
     yield from other_effects(traffic, gate)
     yield from (gap_harm(gap, None, gate) for gap in traffic.gaps)
-
-
-def _message(refused: Sequence[Harm], gate: Gate, context: RunContext) -> str:
-    """Return the error about the first harm. That about connections has all of them."""
-    harm = refused[0]
-    if harm.kind == HarmKind.LOCKOUT and not harm.subject:
-        return (f"{lockout_text(harm)}, so nothing was written. Add that address to the key allow of this entry, or "
-                "take the port out of it")
-    if harm.kind == HarmKind.LOCKOUT and context.options.keep_reachable:
-        names = " and ".join(harm.subject for harm in refused if harm.kind == HarmKind.LOCKOUT)
-        return (f"{lockout_text(harm)}, so this module has written nothing. If this is intended, add {names} to "
-                "nodenet_accept")
-    if harm.kind == HarmKind.GAP:
-        return (f"refuse: {harm.reason}, so the plan may have effects that this option refuses. Nothing was written. "
-                "Review the diff, and apply it without refuse.")
-    if harm.connections:
-        changes = dict.fromkeys(change for harm in refused for change in harm.connections)
-        numbers = Counter(effect for change in changes for effect in change.effects)
-        numbers[LOSSES] = sum(change.is_loss for change in changes)
-        counts = ", ".join(f"{effect} {numbers[effect]}" for effect in gate.refused if numbers[effect])
-        return (f"refuse: the plan has effects on connections that this option refuses ({counts}), so nothing was "
-                f"written. {'; '.join([change.text for change in changes][:_MAX_TEXTS])}")
-    text = lockout_text(harm) if harm.kind == HarmKind.LOCKOUT else harm.text
-    if harm.kind in (HarmKind.OPENED, HarmKind.KEPT_OUT):
-        text = f"ingress entry {harm.subject}: {text}"
-    if harm.kind == HarmKind.TAKEN_FROM_ROLE:
-        single = ", or set exclusive: false" if "exclusive" in context.options.table() else ""
-        text = (f"this task would remove {first_names(list(context.taken_from_role))}, which a role has written. To "
-                f"keep them, move the entries of the task to the role's variables{single}")
-    return f"{text}. Nothing was written. If this is intended, give the task refuse: []"
