@@ -19,7 +19,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import lo
 from ansible_collections.metal.nodenet.plugins.modules import service_loop_block
 from support.fakes.cluster_api import ClusterApi
 from support.fakes.foreign import foreign_part, load_foreign
-from support.generators.some_cases import some_cases
 from support.harness.agent import Agent
 from support.harness.follower import followed_cluster, follower, write_options
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
@@ -91,7 +90,6 @@ def test_rules_follow_each_change(agent: Agent, api: ClusterApi) -> None:
 
 @pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@some_cases(5)
 @pytest.mark.parametrize("streams_lists", [True, False])
 @pytest.mark.parametrize("fault", ["disconnect", "expire", "cut", "garbage", "error"])
 def test_the_program_recovers_from_faults_of_the_api(agent: Agent, api: ClusterApi, fault: str,
@@ -224,7 +222,6 @@ def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
 
 @pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@some_cases(2)
 @pytest.mark.parametrize("part", range(4))
 def test_a_killed_program_leaves_old_or_new_rules(agent: Agent, api: ClusterApi, part: int) -> None:
     foreign, old = foreign_rules(agent), rules(agent)

@@ -12,7 +12,6 @@ from contextlib import ExitStack
 import pytest
 from support.drivers.role import DrivenFleet
 from support.fakes.programs import running
-from support.generators.some_cases import some_cases
 from support.harness.follower import ask, follower
 from support.networks.followed_site import BALANCER, EXPORT, NODE, OWN, SECOND, SLICES, Site, pod
 from support.samples.builders import endpoint_slice, service
@@ -43,7 +42,7 @@ def test_a_guarded_run_and_its_rollback_keep_the_present_endpoints(make_site):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 def test_the_rollback_of_a_confirmed_change_of_the_mode_keeps_them(make_site, old, new):
     site = make_site(mode=old)
@@ -103,7 +102,6 @@ def hand_over_late(site, after, **options):
 
 @pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@some_cases(2)
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"),
                                           ("nftables", "iptables"), ("nftables", "nftables")])
 def test_the_rollback_of_a_handover_keeps_the_endpoints_if_services_have_changed_since_kube_proxy(make_site, old, new):
@@ -245,7 +243,7 @@ def test_saved_objects_count_although_they_lack_an_optional_kind(make_site):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_plan_shows_only_options_and_outlasts_moving_pods(nft_agent, make_site, tmp_path, way):
     # As on each followed node. Otherwise the plan would show its installation.

@@ -13,7 +13,6 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from support.drivers.calico import prepare
 from support.fakes.programs import running
-from support.generators.some_cases import some_cases
 from support.harness.follower import ask
 from support.networks.followed_site import BALANCER, EXPORT, NODE, OWN, SLICES, Site, pod
 from support.samples.builders import endpoint_slice, kubernetes_node, service
@@ -111,7 +110,7 @@ def test_the_watch_of_nodes_follows_the_options(make_site):
     site.program.wait(lambda: all(f"192.0.2.{number}" in site.node.exec("ipset", "save") for number in (22, 33)))
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_a_run_beside_kube_proxy_stores_options_and_the_follower_begins_at_its_end(make_site, tmp_path, mode):
     site = make_site(is_handover=True, mode=mode, sync_period=3600)
@@ -133,7 +132,7 @@ def write_like_kube_proxy(site, *objects, **options):
     site.run(cluster=str(other), state_dir=str(other.with_name("other-state")), remember=False, **options)
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_saved_objects_do_not_replace_what_was_written_while_the_follower_was_stopped(make_site, mode):
     site = make_site(mode=mode)

@@ -23,7 +23,6 @@ from ansible_collections.metal.nodenet.plugins.modules import calico_masq, float
 from support.drivers.audits import changes_between, with_changes
 from support.drivers.calico_audits import CALICO_MODULES, findings_in, request_for
 from support.fakes.programs import running
-from support.generators.some_cases import some_cases
 from support.harness.debian_tools import nft_of_image
 from support.samples.calico_clusters import RECORDINGS, assemble
 
@@ -89,7 +88,7 @@ def test_any_state_of_the_pools_in_the_window_is_right(nft_node, recorded):
     assert ask(nft_node, with_changes(request, changes_between(*states), 2))["differs"]
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("settings", [
     {"natPortRange": "50000:50999", "serviceLoopPrevention": "Reject", "iptablesNATOutgoingInterfaceFilter": "eth+"},
     {"natOutgoingAddress": "192.0.2.9", "natPortRange": "50000:50999"}])

@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
 from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from support.fakes.neighbours import add_docker, add_flannel, add_local_dns, load_firewall
-from support.generators.some_cases import some_cases
 from support.networks.wired_node import (
     BRIDGED,
     HOST,
@@ -86,7 +85,7 @@ def test_vpn_with_rules_that_only_nft_can_show(tmp_path):
         assert not alarms(wired, items)
 
 
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("network", ["flannel", "routed"])
 @pytest.mark.parametrize("firewall", FIREWALLS)
@@ -101,7 +100,7 @@ def test_firewall_that_is_set_up_for_kubernetes(firewall, network, proxy, tmp_pa
         assert alarms(wired, items) == []
 
 
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("firewall", FIREWALLS)
 def test_firewall_that_is_not_set_up_is_the_cause(firewall, proxy, tmp_path):
@@ -116,7 +115,7 @@ def test_firewall_that_is_not_set_up_is_the_cause(firewall, proxy, tmp_path):
         assert [one for one in found if one.startswith("broken") and cause in one], found
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("proxy", PROXIES)
 def test_docker_beside_flannel(proxy, tmp_path):
     with wired_node(proxy, BRIDGED) as wired:
@@ -127,7 +126,7 @@ def test_docker_beside_flannel(proxy, tmp_path):
         assert alarms(wired, wired.objects()) == []
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("proxy", PROXIES)
 def test_node_local_dns(proxy, tmp_path):
     dns = Service(10, REMOTE)
@@ -161,7 +160,6 @@ def reaches(wired, address, seconds):
 
 
 @pytest.mark.seeded(cases=1)
-@some_cases(4)
 @pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: f"{path.parent.name}-{path.stem}")
 def test_recording_of_felix(recording, tmp_path):
     # In this case, Felix uses the bit that kube-proxy has by default.

@@ -11,7 +11,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
 from ansible_collections.metal.nodenet.plugins.module_utils.runs.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, kube_nat_chains, node_audit
 from support.fakes.programs import running
-from support.generators.some_cases import some_cases
 from support.harness.node import node
 from support.networks.wired_node import run_ip
 from support.samples.builders import endpoint_slice, service
@@ -50,7 +49,7 @@ def test_the_set_of_host_addresses_may_lag(host, tmp_path, dataplane):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("rule", ["INPUT -m set ! --match-set cali40this-host dst -j DROP",
                                   "OUTPUT -m set ! --match-set cali40this-host src -j DROP",
                                   "FORWARD -m set --match-set cali40this-host dst -j DROP"])

@@ -25,7 +25,6 @@ from support.drivers.explain import explain, read_state
 from support.drivers.network_audits import captured
 from support.drivers.traces import trace_state
 from support.fakes.native_rules import HEALTHY, IN_BUILT_IN_CHAINS, MISPRINTED, TAILSCALE, VPN
-from support.generators.some_cases import some_cases
 from support.networks.wired_node import BRIDGED, OPTIONS, ROUTED, wired_node
 from support.packets.connections import LONG, SHORT
 
@@ -81,7 +80,6 @@ def assert_ok(result):
 
 
 @pytest.mark.seeded(cases=1)
-@some_cases(2)
 @pytest.mark.parametrize("name", HEALTHY)
 def test_a_healthy_node_is_ok_live_and_collected(wired, name):
     load(wired, HEALTHY[name])
@@ -120,7 +118,6 @@ DROPS = {
 
 
 @pytest.mark.seeded(cases=1)
-@some_cases(3)
 @pytest.mark.parametrize("name", DROPS)
 def test_a_native_rule_that_drops_is_named(wired, name):
     script, text = DROPS[name]
@@ -194,7 +191,7 @@ def _cluster(wired):
         ("services", "Service"), ("endpoint_slices", "EndpointSlice"))}}
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("rule", ["ip daddr 10.96.0.21 ct state new drop", "ip daddr { 10.96.0.21, 10.96.9.9 } drop"])
 def test_a_native_rule_in_a_chain_of_kube_proxy_is_a_difference(wired, rule):
     load(wired, f"insert rule ip nat KUBE-SERVICES {rule}\n")
@@ -221,7 +218,7 @@ def saved(wired, folder):
     return folder / "node1"
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("name", HEALTHY)
 def test_the_saved_files_of_a_healthy_node_are_ok(wired, tmp_path, name):
     load(wired, HEALTHY[name])
@@ -247,7 +244,7 @@ def test_each_missing_rule_is_found_in_the_listing_of_nft(wired, tmp_path):
         assert audit_saved(items, path, **OPTIONS)["changed"], lines[index]
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("name", ["in the chain of a VPN", "with a verdict map", "in raw"])
 def test_a_native_rule_that_drops_is_named_in_saved_files(wired, tmp_path, name):
     script, text = DROPS[name]

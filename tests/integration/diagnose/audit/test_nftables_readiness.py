@@ -13,7 +13,6 @@ from typing import Any
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import nftables_readiness
 from support.fakes.programs import kube_proxy, running
-from support.generators.some_cases import some_cases
 from support.harness.node import Node, Result
 from support.networks.pod_network import PodNetwork
 from support.packets.traffic import replying_server, run_server
@@ -147,7 +146,7 @@ def test_localhost_matters_only_if_it_is_used(nft_node: Node, cluster: str, tmp_
         assert set(report(nft_node, cluster)["counts"]) == kinds
 
 
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("version", "environment", "finding", "not_checked"), [
     ("v3.31.5", {}, True, False), ("v3.32.1", {}, False, False), ("", {}, False, True),
     ("v3.32.1", {"FELIX_NFTABLESMODE": "Disabled"}, True, False), ("", {"FELIX_NFTABLESMODE": "Auto"}, False, False)])

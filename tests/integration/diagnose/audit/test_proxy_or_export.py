@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.all_
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import ClusterWorkloads
 from support.drivers.audits import alarms, audit_request
 from support.fakes.programs import kube_proxy, process, running
-from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
@@ -139,7 +138,7 @@ def test_a_later_change_excuses_only_its_own_family(proxy_node, tmp_path, family
 
 
 @pytest.mark.slow
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("policy", "other_has", "other_age", "own_age", "is_stale"), [
     ("Cluster", "10.244.1.5", 100, 100, True), ("Cluster", "10.244.1.6", 100, 100, False),
     ("Local", "10.244.1.5", 100, 100, False), ("Cluster", "10.244.1.5", 2 * HOUR, 100, False),

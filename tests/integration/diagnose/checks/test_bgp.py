@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 from support.drivers.seen import Seen, check_healthy, everywhere, object_of
-from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.networks.tunnel_cluster import CALICO, calico_object
 
@@ -78,7 +77,7 @@ def test_a_mesh_that_has_never_started(start_cluster):
     Seen(cluster).check("node1", "bgp-down", "BIRD does not run", also=[("node2", "bgp-down")])
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("mesh", [True, False])
 def test_a_closed_port(start_cluster, mesh):
     cluster = start_cluster(CALICO)

@@ -29,7 +29,6 @@ from support.drivers.audits import alarms, audit_live, audit_saved
 from support.drivers.controller import Controller
 from support.drivers.explain import codes_of, explain
 from support.drivers.traces import trace_state
-from support.generators.some_cases import some_cases
 from support.harness.node import node
 from support.networks.pod_network import PodNetwork
 from support.packets.kernel_trace import inside
@@ -138,7 +137,7 @@ def connects(host, address, seconds):
     return True
 
 
-@some_cases(9)
+@pytest.mark.seeded(cases=9)
 @pytest.mark.parametrize(("fault", "code", "words", "services"), [
     ("sysctl net.ipv4.ip_forward=0", "forwarding-off", "net.ipv4.ip_forward is 0", ALL),
     ("iptables -P FORWARD DROP", "blocked", "the policy DROP in chain FORWARD of table filter", ALL),
@@ -193,7 +192,7 @@ def test_a_check_that_fails_or_lacks_a_part_is_named_and_the_others_run(site, mo
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @BOTH_MODES
 def test_a_certain_cause_is_not_also_noted_as_uncertain(site):
     site.run("ip link add cni0 up type bridge; ip addr add 10.244.0.1/24 dev cni0; sysctl net.ipv4.ip_forward=0;"
@@ -232,7 +231,7 @@ def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
     assert list(alarms(audit_live(site.node, site.items, **options))) == ["blocked"]
 
 
-@some_cases(5)
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize(("change", "codes"), [
     ("true", []),
     ("iptables -t mangle -A POSTROUTING -j TTL --ttl-set 64", []),
@@ -252,7 +251,7 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
     assert {code: one.severity for code, one in site.findings().items()} == dict.fromkeys(codes, "note")
 
 
-@some_cases(6)
+@pytest.mark.seeded(cases=6)
 @pytest.mark.parametrize(("change", "code"), [
     ("ip route del 10.245.0.0/16; ip route add 10.245.9.0/24 via 192.0.2.99", "pod-route"),
     ("ip route add default via 192.0.2.1 table 52; ip rule add to 10.245.0.0/16 lookup 52", "routing-rule"),
@@ -275,7 +274,7 @@ def test_ways_to_other_hosts(site, change, code):
     assert {name: FAR in one.subject for name, one in site.findings().items()} == {code: True}
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("options", "code"), [
     ({"detect_local": {"cidrs": ["172.16.0.0/16"]}}, "wrong-cluster-cidr"),
     ({"nodeport_addresses": ["203.0.113.0/24"]}, "no-node-port-address")])
@@ -287,7 +286,7 @@ def test_options_that_contradict_the_cluster(site, options, code):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @BOTH_MODES
 def test_flows_count_unless_their_service_is_changing(site):
     site.run("conntrack -I -p udp -s 10.244.1.5 -d 10.96.0.3 --sport 4000 --dport 80 -r 10.244.9.9 -q 10.244.1.5 "
@@ -304,7 +303,7 @@ def test_flows_count_unless_their_service_is_changing(site):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @BOTH_MODES
 def test_a_pod_that_only_an_old_cluster_file_has_is_no_outage(site):
     site.run("ip route add blackhole 10.245.1.0/24")
@@ -313,7 +312,7 @@ def test_a_pod_that_only_an_old_cluster_file_has_is_no_outage(site):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @BOTH_MODES
 def test_one_service_among_many_is_found_with_few_traces(site, monkeypatch):
     site.apply(objects(more=60))

@@ -11,7 +11,6 @@ from support.drivers.explain import explain, read_state
 from support.drivers.network_audits import audit_states
 from support.drivers.seen import Seen, check_healthy
 from support.fakes.programs import running
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 
 LINKS = " ".join(link for cni in CNIS for link in cni.links)
@@ -28,7 +27,7 @@ LEFTOVERS = {
 
 
 @pytest.mark.slow
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("cni", [FLANNEL, HOST_GW, CALICO])
 @pytest.mark.parametrize("kind", LEFTOVERS)
 def test_unused_links_hide_no_outage(start_cluster, cni, kind):

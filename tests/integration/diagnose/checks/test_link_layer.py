@@ -8,7 +8,6 @@ from __future__ import annotations
 import pytest
 from support.drivers.network_audits import captured
 from support.drivers.seen import Seen, check_healthy, object_of
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 
 BRIEFLY = 0.1
@@ -24,7 +23,7 @@ def check_unknown(cluster, words, **question):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("cni", "host", "damage", "repair", "words"), [
     (FLANNEL, "outside", "ip link set eth0-2 nomaster", "ip link set eth0-2 master eth0",
      "node1: 192.0.2.12 has not answered the last ARP request on eth0"),
@@ -127,7 +126,7 @@ def with_unnamed_network(start_cluster):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("containers", [CONTAINER, "true"], ids=["in use", "empty"])
 def test_a_bridge_hides_an_outer_address_that_no_node_names(start_cluster, containers):
     cluster = with_unnamed_network(start_cluster)
@@ -139,7 +138,7 @@ def test_a_bridge_hides_an_outer_address_that_no_node_names(start_cluster, conta
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("device", ["br0", "vpn0"])
 def test_a_bridge_with_the_address_of_the_tunnel_is_its_uplink(start_cluster, device):
     cluster = with_unnamed_network(start_cluster)
@@ -167,7 +166,7 @@ def test_a_bridge_hides_the_router_between_two_nodes(start_cluster, cni, network
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("table", ["main", "100"])
 def test_a_router_can_be_a_container_on_a_bridge(start_cluster, table):
     cluster = start_cluster(HOST_GW, count=2, ipv6=True)
@@ -205,7 +204,7 @@ def test_a_bridge_hides_the_internal_ipv6_address_of_a_node(start_cluster):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("rule", ["to 192.0.2.0/24", "fwmark 1"])
 def test_a_routing_rule_can_lead_past_the_bridge(start_cluster, rule):
     cluster = start_cluster(HOST_GW, count=2)

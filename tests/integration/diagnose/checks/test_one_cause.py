@@ -11,7 +11,6 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.acceptance import without_ignored
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data, merge_audits
 from support.drivers.network_audits import audit_states, captured, states_of
-from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.networks.tunnel_cluster import FLANNEL, HOST_GW, tunnel_cluster
 
@@ -32,7 +31,7 @@ def outages(audit):
     return [(finding, hosts) for finding, hosts in audit.causes.items() if finding.severity == "broken"]
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("fault", "repair", "words"), [
     (f"iptables -I {DROP}", "iptables -I FORWARD -d 10.244.2.0/24 -j ACCEPT", "pods cannot reach the outside"),
     ("iptables -P FORWARD DROP", "iptables -A FORWARD -j ACCEPT", "pods cannot reach the outside"),
@@ -49,7 +48,7 @@ def test_one_fault_is_one_finding(cluster, fault, repair, words):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [HOST_GW, FLANNEL])
 def test_an_uplink_that_is_switched_off_explains_the_routes_that_went_with_it(tmp_path, cni):
     with tunnel_cluster(tmp_path, cni, count=2) as cluster:

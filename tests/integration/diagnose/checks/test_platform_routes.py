@@ -11,7 +11,6 @@ from functools import partial
 import pytest
 from support.drivers.explain import explain, read_state
 from support.drivers.network_audits import alarms_of, audit_states
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW, TunnelCluster
 
 pytestmark = pytest.mark.slow
@@ -64,7 +63,7 @@ def judge(cluster):
     return alarms_of(audit_states(cluster.items, states, cluster.folder)), partial(explain, cluster.items, states.get)
 
 
-@some_cases(5)
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("name", ROUTES)
 def test_a_working_route_is_ok(start, name):
     cluster = start(*ROUTES[name])
@@ -82,7 +81,7 @@ def test_a_working_route_is_ok(start, name):
         assert {finding.code for finding in answer.findings if finding.severity != "note"} == codes
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("name", "damage"), [
     ("next hop", "ip nexthop del id 1"), ("next hop", "ip nexthop replace id 1 blackhole"),
     ("group", "ip nexthop del id 9"), ("IPv6 next hop of an IPv4 route", "ip nexthop del id 6"),

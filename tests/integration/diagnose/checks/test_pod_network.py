@@ -10,7 +10,6 @@ import json
 import pytest
 from support.drivers.controller import Controller
 from support.drivers.seen import Seen, check_healthy, everywhere, object_of
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node
 
@@ -22,7 +21,7 @@ FLANNEL_KEY = "flannel.alpha.coreos.com/"
 
 
 @pytest.mark.guarantee(4)
-@some_cases(4)
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("options", "script"), [
     ({}, ""), ({"cni": CALICO}, ""), ({"cni": HOST_GW, "ipv6": True}, ""),
     # Docker beside flannel.
@@ -52,7 +51,7 @@ def test_cross_subnet_needs_no_tunnel_in_one_subnet(start_cluster):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("leftover", ["no annotations", "cilium_host", "ovn0", "BGP"])
 def test_a_cluster_may_leave_all_pods_to_its_gateway(start_cluster, leftover):
     cluster = start_cluster(CALICO if leftover == "BGP" else FLANNEL)
@@ -88,7 +87,7 @@ def test_nodes_that_come_and_go_and_empty_blocks_are_no_alarm(start_cluster, cni
 
 
 @pytest.mark.guarantee(4)
-@some_cases(5)
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize(("cni", "host", "script", "code", "pattern"), [
     (FLANNEL, "node1", "ip route del 10.244.2.0/24", "no-peer-route", r"route.*node2 \(10\.244\.2\.0/24\)"),
     (HOST_GW, "node1", "ip route del 10.244.2.0/24", "no-peer-route", r"route.*node2 \(10\.244\.2\.0/24\)"),
@@ -118,7 +117,7 @@ def test_the_outage_of_one_peer_is_broken(start_cluster, cni, host, script, code
 
 
 @pytest.mark.slow
-@some_cases(4)
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("cni", "script", "code", "pattern"), [
     (FLANNEL, "ip link del flannel.1", "tunnel-missing", "tunnel flannel.1 does not exist"),
     (CALICO, "ip link set vxlan.calico down", "link-down", "vxlan.calico is down"),
@@ -166,7 +165,7 @@ def test_a_tunnel_that_all_nodes_lack(start_cluster):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("changed", [{"vni": 7}, {"port": 4790}])
 def test_the_node_with_another_vni_or_port_is_named(start_cluster, changed):
     cluster = start_cluster(CALICO)
@@ -237,7 +236,7 @@ def test_pods_with_a_larger_mtu_than_the_tunnel_depend_on_icmp(start_cluster):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [CALICO, HOST_GW])
 def test_an_uplink_with_a_smaller_mtu_than_those_of_its_neighbours(start_cluster, cni):
     cluster = start_cluster(cni)

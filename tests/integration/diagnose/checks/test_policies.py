@@ -17,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from support.drivers.calico_audits import findings_in, request_for
 from support.drivers.explain import explain, read_state
 from support.fakes.programs import process, running
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, tunnel_cluster
 
 FELIX = """
@@ -77,7 +76,7 @@ def health(cluster, *objects):
 
 
 @pytest.mark.slow
-@some_cases(4)
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("environment", "spec", "port", "status", "expected"), [
     (ENABLED, {}, 9099, 503, ["Felix reports that it is not ready: InternalDataplaneMainLoop"]),
     (ENABLED, {}, 9099, 200, []),
@@ -114,7 +113,7 @@ def test_the_process_tells_the_backend_of_felix(nft_node, tmp_path, backend, oth
         f"chains of Calico are left over in the iptables backend {other}"]
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("script", "destination", "words", "subject"), [
     ("""iptables -I FORWARD -s 10.244.1.20 -j KUBE-POD-FW-A
         iptables -A KUBE-POD-FW-A ! -d 10.0.0.0/8 -m conntrack --ctstate NEW -j REJECT""",
@@ -157,7 +156,7 @@ def alarms(cluster):
 
 
 @pytest.mark.slow
-@some_cases(4)
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("table", "chain", "code"), [
     ("site", "SITE-POLICY", "blocked"), ("site", "netpol", "blocked"), ("site", "MULTI-WAN", "blocked"),
     ("site-network-policy", "closed", "blocked"), ("before-calico", "closed", "blocked"),
@@ -197,7 +196,7 @@ def host_policy(cluster, table, hook, kind, rule):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("table", "hook", "kind", "client", "service", "trait"), [
     ("mangle", "PREROUTING ! -i cali+", "fh", "client2", "10.96.0.1", "preDNAT"),
     ("filter", "FORWARD ! -i cali+", "fhfw", "client2", "10.96.0.1", "applyOnForward"),

@@ -8,7 +8,6 @@ from __future__ import annotations
 import pytest
 from support.drivers.explain import explain, read_state
 from support.drivers.seen import Seen
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL
 from support.samples.workloads import pod
 
@@ -19,7 +18,7 @@ def set_options(cluster, cidr="10.244.0.0/16", **options):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("chain", "options", "script", "fix"), [
     ("cali-pi-a", {"cidr": "10.42.0.0/16"}, "", "Set clusterCIDR"),
     ("cali-pi-a", {"cidr": "10.244.2.0/23"}, "", "Set clusterCIDR"),

@@ -13,7 +13,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.fin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.drivers.probes import survey
 from support.drivers.seen import everywhere
-from support.generators.some_cases import some_cases
 from support.networks.pod_programs import ask, run_program
 from support.networks.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
 
@@ -59,7 +58,7 @@ def test_a_neighbour_entry_that_cannot_be_compared_is_not_checked(start_cluster)
     assert word == "yes" and "neighbour entries inside the pods on node1" in text, text
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("cni", "host", "script", "part"), [
     (CALICO, "node1", NEW_MAC, "in the pod 10.244.1.20, the permanent neighbour entry for 169.254.1.1"),
     (HOST_GW, "client1", NO_GATEWAY, "no ARP reply for 10.244.1.99"),
@@ -71,7 +70,7 @@ def test_connections_that_keep_failing_from_one_pod_fail_the_audit(start_cluster
     assert (severity, node) == (BROKEN, "node1") and part in text and "the pod 10.244.1.20 on node1 to" in text, text
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("host", "script", "is_broken"), [
     ("node1", NEW_MAC, True), ("client1", "ip neigh del 169.254.1.1 dev eth0; ip route replace default dev eth0", True),
     ("node1", "tc qdisc add dev caliclient1 root pfifo limit 0", False)])
@@ -90,7 +89,7 @@ def test_a_failure_outside_the_sample_fails_the_audit_too(start_cluster, monkeyp
     assert severity == BROKEN and "were not followed" in text and "the pod shop/cart on node1" in text, text
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("host", "script"), [
     ("node1", DENY), ("node2", DENY), ("client1", "iptables -A OUTPUT -p tcp -j DROP")])
 def test_a_policy_that_denies_one_pod_is_no_failure(start_cluster, host, script):
@@ -101,7 +100,7 @@ def test_a_policy_that_denies_one_pod_is_no_failure(start_cluster, host, script)
     assert alarms(cluster) == []
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("round_number", "host", "script"), [
     (2, "client1", GATEWAY), (5, "client1", GATEWAY),
     (3, "client1", "ip link del eth0"), (5, "client1", "ip link del eth0"), (4, "server2", "ip link del eth0")])
@@ -111,7 +110,7 @@ def test_a_pod_that_starts_or_ends_during_the_audit_is_no_failure(start_cluster,
     assert alarms(cluster, before_round=lambda number: number == round_number and cluster.run(host, script)) == []
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("pods", [[Pod("shop", "cart", "node1", ["10.244.1.20"], is_terminating=True)],
                                   [Pod("shop", "web", "node1", ["10.244.1.10"])], []])
 def test_a_sandbox_without_a_running_pod_is_no_failure(start_cluster, pods):

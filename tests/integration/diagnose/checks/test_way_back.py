@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import pytest
 from support.drivers.seen import Seen, everywhere
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 from support.packets.connections import LONG
 
@@ -25,7 +24,7 @@ def check(cluster, client, address, word, code=""):
     return set(seen.alarms)
 
 
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("source", "word", "code"), [
     ("192.0.2.12", "no", "reply-not-translated"), ("192.0.2.77", "unknown", "uncertain"),
     ("203.0.113.7", "unknown", "uncertain"), ("10.244.1.0", "unknown", "uncertain"),
@@ -40,7 +39,7 @@ def test_replies_to_a_translated_source(start_cluster, source, word, code):
 
 
 @pytest.mark.slow
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 @pytest.mark.parametrize(("host", "script", "code"), [
     ("node1", STRICT, "rp-filter"), ("node2", STRICT, "rp-filter"), ("node2", LOOSE, ""),
@@ -58,7 +57,7 @@ def test_a_tunnel_without_an_address(start_cluster, cni, host, script, code):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("host", ["node1", "node2"])
 def test_a_node_answers_a_pod_through_the_tunnel(start_cluster, host):
     cluster = start_cluster(CALICO, count=2)
@@ -69,7 +68,7 @@ def test_a_node_answers_a_pod_through_the_tunnel(start_cluster, host):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("host", ["node1", "node2"])
 def test_each_direction_uses_another_network(start_cluster, host):
     cluster = start_cluster(HOST_GW, count=2, vpn=True)

@@ -11,7 +11,6 @@ import zlib
 import pytest
 from support.drivers.network_audits import captured
 from support.drivers.seen import Seen, check_healthy
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import FLANNEL, HOST_GW
 
 pytestmark = pytest.mark.slow
@@ -50,7 +49,7 @@ def joined(cluster):
     return cluster
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("cni", "kept", "needed"), [(HOST_GW, "198.51.100.11", "10.244.1.0/24"),
                                                      (FLANNEL, "10.244.1.0/24", "198.51.100.11")])
 def test_allowed_ips_and_the_outer_packets(start_cluster, cni, kept, needed):

@@ -22,7 +22,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.drivers.controller import Controller
 from support.drivers.probes import explain_with_packets, survey
-from support.generators.some_cases import some_cases
 from support.harness.playbooks import run_playbook, write_inventory
 from support.networks.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW, tunnel_cluster
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -102,7 +101,7 @@ class Result:
         return self.measured[node, peer, family]
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 def test_a_healthy_cluster_needs_one_round_and_has_no_finding(tmp_path, cni):
     with tunnel_cluster(tmp_path, cni) as cluster, dns(cluster):
@@ -188,7 +187,7 @@ def test_path_mtu_discovery_that_works_in_one_direction(cluster):
         assert Result(cluster).alarms == {("connection-doubtful", "node2")}
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("node", "command", "note"), [
     ("node1", "iptables -I FORWARD -p icmp -j DROP", "echo requests between the pods get no reply"),
     ("node1", "iptables -I FORWARD -p icmp -m length --length 1000: -j DROP", "may drop large echo requests"),
@@ -223,7 +222,7 @@ def test_one_answer_does_not_prove_the_dns(tmp_path):
         assert Result(cluster).alarms == {("dns-silent", "node1")}
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("damage", [
     "ip route del 10.244.1.10; ip route del 10.244.1.20; iptables -t raw -A PREROUTING -i cali+ -m rpfilter --invert "
     "-j DROP", "iptables -I FORWARD -i cali+ -j DROP"])
@@ -297,7 +296,7 @@ def test_a_sidecar_proves_nothing(cluster):
     assert "a sidecar accepts each connection" in explain(cluster, "default/web2")[1]
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("host", "command", "nodes", "note"), [
     ("server2", "iptables -A INPUT ! -s 10.244.2.1 -p tcp --syn -j DROP", None, "rules inside of the pods"),
     ("node2", f"{CILIUM_LINKS}; tc qdisc add dev flannel.1 root pfifo limit 0", None, "Cilium"),
@@ -351,7 +350,7 @@ def explain(cluster, destination, source="10.244.1.20"):
     return answer, "\n".join(format_answer(answer, 1000))
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("destination", "source"), [
     ("default/web2", "10.244.1.20"), ("10.244.2.10:8080", "10.244.1.20"), ("default/web2", "node1")])
 def test_explain_no_longer_names_what_packets_have_proved(cluster, destination, source):

@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.drivers.explain import follow, read_state
 from support.drivers.probes import explain_with_packets, run_pursuit, run_request, survey
-from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.networks.tunnel_cluster import HOST_GW
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -101,7 +100,7 @@ def test_dns_queries_are_spread_and_show_a_rate_limit(cluster, playbook):
         assert RATE_LIMIT in trial.attempts[0].detail, trial
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("port", "target_port"), [(22, 2222), (2222, 22)])
 def test_an_ssh_server_gets_few_connections(cluster, port, target_port):
     cluster.items[:] = [item for item in cluster.items if item["kind"] not in ("Service", "EndpointSlice")]

@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.jud
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import COPIES, Pursuit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.drivers.probes import run_pursuit, run_request, survey
-from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.networks.pod_programs import ask
 from support.networks.tunnel_cluster import HOST_GW
@@ -97,7 +96,7 @@ def test_a_bandwidth_limit_that_drops_nothing_is_not_blamed(cluster):
     assert "Lower the MTU" in text and "between node1 and node2" in text and "tbf" not in text, text
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("rate", [7, 200])
 def test_a_counter_of_other_traffic_is_not_named(cluster, rate):
     cluster.run("node2", "tc qdisc add dev vethclient2 root tbf rate 1mbit burst 100 limit 9000; "
@@ -142,7 +141,7 @@ def test_the_routes_choose_the_link_below_a_tunnel(start_cluster, link, cause):
     assert paths and all(cause in path.loss.cause.text for path in paths), paths[0].loss
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("host", "script", "cause"), [
     ("node2", "iptables -I FORWARD -d 10.244.2.10 -j DROP", "-d 10.244.2.10/32 -j DROP"),
     ("node1", "ip xfrm policy add dst 10.244.2.10 dir out action block", "an IPsec policy blocks"),

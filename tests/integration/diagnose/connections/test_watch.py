@@ -25,7 +25,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from fuzz.budget import sample_size
 from support.drivers.explain import follow, read_state
 from support.drivers.probes import explain_with_packets, run_pursuit, run_request
-from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.networks.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
 from support.packets.losses import faults, without_offload
@@ -119,7 +118,7 @@ def test_the_place_and_its_rule_are_named(start_cluster):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("host", "script", "destination", "parts"), [
     ("server2", "ip link set eth0 arp off", "default/web2", ["no ARP reply for 10.244.2.10 (node2 cni0)"]),
     ("client1", "ip route replace default via 10.244.1.77", "default/web2",
@@ -158,7 +157,7 @@ def test_a_rule_against_large_pings_is_no_outage_as_in_an_audit(start_cluster):
 
 
 @pytest.mark.slow
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("damage", "client", "word", "part"), [
     ("true", "printed", "yes", "a reply has left for the client"),
     ("true", "plain", "yes", "A prediction: only the printed command"),

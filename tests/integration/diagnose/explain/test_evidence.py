@@ -14,7 +14,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.o
 from support.drivers.explain import explain
 from support.drivers.network_audits import alarms_of, audit_states, captured, states_of
 from support.drivers.seen import Seen, check_healthy, everywhere, object_of
-from support.generators.some_cases import some_cases
 from support.harness.waiting import wait_until
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 from support.samples.workloads import pod
@@ -23,7 +22,7 @@ BRIEFLY = 0.1
 SIDE_TABLE = "ip route add default via 192.0.2.254 table 100; ip rule add from 203.0.113.7 lookup 100; "
 
 
-@some_cases(3)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("script", "missing"), [
     ("ip route replace 10.244.$M.0/24 dev eth0", "ends on eth0"),
     ("ip route del 10.244.$M.0/24", "gateway 192.0.2.254"),
@@ -44,7 +43,7 @@ def test_an_outage_that_no_check_knows_gets_no_yes(start_cluster, script, missin
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("script", "code"), [("ip link del flannel.1", "tunnel-missing"),
                                               ("ip route del 10.244.2.0/24", "no-peer-route")])
 def test_a_routing_table_for_another_source_hides_nothing(start_cluster, script, code):
@@ -91,7 +90,7 @@ def test_a_pod_needs_its_gateway(start_cluster, damage, pattern, fix):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("module", ["kube_nat_chains", "calico_masq"])
 @pytest.mark.parametrize(("script", "code"), [
     ("ip link set vxlan.calico down", "link-down"), ("sysctl -qw net.ipv4.ip_forward=0", "forwarding-off"),

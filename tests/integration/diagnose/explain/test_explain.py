@@ -26,7 +26,6 @@ from lab.network import NUMBERS, create_network
 from support.drivers.controller import Controller
 from support.drivers.explain import follow
 from support.drivers.probes import explain_with_packets
-from support.generators.some_cases import some_cases
 from support.harness.node import Node
 from support.harness.playbooks import run_playbook, write_inventory
 from support.packets.traffic import replying_server, run_server
@@ -94,7 +93,6 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
 
 @pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@some_cases(4)
 @pytest.mark.parametrize(("node", "command", "expected"), [
     ("node2", "iptables-legacy -w -I FORWARD -s 10.244.2.10 -j DROP",
      ("replies are dropped (blocked)", "FORWARD, rule 1")),

@@ -17,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.pat
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.drivers.explain import explain, read_state
-from support.generators.some_cases import some_cases
 from support.networks.pod_programs import ask
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW, tunnel_cluster
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -53,7 +52,6 @@ def _ask(cluster, source, destination, **options):
 
 @pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@some_cases(2)
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize("address", ["192.0.2.11", "192.0.2.12"])
 def test_the_address_of_a_node_is_an_external_ip(cluster, address, mode):
@@ -98,7 +96,7 @@ def test_a_yes_names_that_a_load_balancer_address_must_be_announced(cluster):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 def test_pods_nodes_and_outside_hosts(tmp_path, cni):
     with tunnel_cluster(tmp_path, cni, count=2) as cluster:
@@ -222,7 +220,7 @@ def test_a_table_that_cannot_be_read_leaves_the_answer_open(cluster):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("chain", ["OTHER", "cali-fw-a"])
 def test_an_open_result_gets_no_advice_to_accept(cluster, chain):
     cluster.run("node1", f"iptables -N {chain}; iptables -A {chain} -m limit --limit 9/s -j DROP; "

@@ -26,7 +26,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.rule_search import RuleSearch
 from support.drivers.controller import Controller
-from support.generators.some_cases import some_cases
 from support.harness.node import node
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW, calico_object
 from support.samples.builders import service
@@ -95,7 +94,6 @@ def _expect(answer, word, *parts):
 
 @pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@some_cases(2)
 @pytest.mark.parametrize(("cni", "ipv6", "dataplane"), [
     (HOST_GW, False, "iptables"), (HOST_GW, True, "nftables"), (FLANNEL, True, "iptables"),
     (CALICO, False, "nftables")])
@@ -144,7 +142,7 @@ def test_a_mapping_with_an_address_on_several_nodes(routed):
 
 
 @pytest.mark.slow
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [HOST_GW, CALICO])
 def test_faults_of_a_floating_ip(routed, cni):
     cluster = routed(cni)

@@ -13,7 +13,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in
 from ansible_collections.metal.nodenet.plugins.module_utils.sender import pods
 from support.drivers.explain import explain, read_state
-from support.generators.some_cases import some_cases
 from support.harness.node import node
 from support.networks.pod_programs import add_pod, ask, run_program
 from support.networks.tunnel_cluster import CALICO, FLANNEL
@@ -40,7 +39,7 @@ def check_both(cluster, word, part, **question):
         assert (answer, part in text) == (word, True), text
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 def test_pods_with_programs_are_healthy(start_cluster, cni):
     cluster = start_cluster(cni, count=2)
@@ -51,7 +50,7 @@ def test_pods_with_programs_are_healthy(start_cluster, cni):
     check_both(cluster, "yes", "10.244.2.10:8080", source="default/web")
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("address", "has_cgroup", "part"), [
     ("10.244.1.20", True, "run in a sandbox without its address 10.244.1.20, which another sandbox has"),
     ("10.244.1.20", False, "is in a sandbox without any process"),
@@ -141,7 +140,7 @@ def test_the_kernel_chooses_the_source(cluster):
     assert ask(cluster, "10.244.2.10:8080", with_packets=False)[0] != "yes"
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("host", "script", "part"), [
     ("client1", "ip route del default", "in the pod 10.244.1.20, requests are lost, because there is no route"),
     ("client1", "iptables -A OUTPUT -d 10.96.0.0/12 -j REJECT", "in the pod 10.244.1.20, requests are rejected"),
@@ -170,7 +169,7 @@ def test_a_handshake_with_a_sidecar_does_not_prove_the_listener(cluster):
     assert word == "yes" and "the proxy or NAT in the pod 10.244.1.20" in text, text
 
 
-@some_cases(1)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("reason", ["own kernel", "hidden path"])
 def test_a_handshake_with_a_pod_that_was_not_traced_may_be_with_a_sidecar(cluster, reason):
     caveat = "whether a sidecar has answered"

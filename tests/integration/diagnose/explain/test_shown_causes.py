@@ -15,7 +15,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question.question import look_up
 from support.drivers.explain import follow, read_state
 from support.drivers.probes import explain_with_packets, run_pursuit, run_request
-from support.generators.some_cases import some_cases
 from support.networks.pod_programs import ask
 from support.networks.tunnel_cluster import HOST_GW
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -77,7 +76,7 @@ def test_masquerading_is_the_cause_if_the_cni_of_another_node_masquerades(cluste
     assert word == "yes" and "Cause:" not in text, text
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("obstacle", ["no pods", "not in the run", "on the path"])
 def test_the_comparison_of_masquerading_finds_a_node_that_tells(start_cluster, obstacle):
     cluster = start_cluster(HOST_GW)

@@ -11,12 +11,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.sur
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.last_line import unverified_paths_line
 from support.drivers.controller import Controller
 from support.drivers.seen import Seen, everywhere, object_of
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
 from support.samples.builders import endpoint, endpoint_slice, kubernetes_node, service
 
 
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("cni", "script"), [
     (HOST_GW, "ip route del 10.244.2.0/24; ip link set cni0 down; ip link set cni0 name kube-bridge up"),
     (HOST_GW, "ip route replace 10.244.2.0/24 via 192.0.2.254"), (FLANNEL, CILIUM_LINKS),

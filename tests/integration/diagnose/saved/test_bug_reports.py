@@ -10,7 +10,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
 from support.drivers.network_audits import alarms_of, audit_states
 from support.generators.saved_forms import pack_files
-from support.generators.some_cases import some_cases
 from support.networks.tunnel_cluster import CALICO, FLANNEL, HOST_GW, tunnel_cluster
 
 PASTED = ("iptables-nft -S", "iptables-nft -t nat -S", "ip a", "ip r", "ip rule", "ip link", "ip neigh", "bridge fdb")
@@ -32,7 +31,7 @@ def sosreport(name, host):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("save", [pasted, sosreport])
 @pytest.mark.parametrize(("cni", "fault", "code"), [
     (FLANNEL, "ip neigh flush dev flannel.1 nud permanent; ip neigh replace 192.0.2.9 lladdr 2:0:0:0:0:9 dev eth0",

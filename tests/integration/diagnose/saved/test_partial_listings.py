@@ -12,7 +12,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_file
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.neighbours import FDB, NEIGHBOURS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.path.unread import _unsaved_rules
-from support.generators.some_cases import some_cases
 from support.harness.node import node
 from support.networks.wired_node import run_ip
 
@@ -103,7 +102,7 @@ def values_of(state):
     return network.links, network.routes, network.rules, state.read(NEIGHBOURS), state.read(FDB)
 
 
-@some_cases(28)
+@pytest.mark.seeded(cases=28)
 @LINES
 @pytest.mark.parametrize(("name", "command"), [(name, command) for name in PARTIAL for command in PARTIAL[name]])
 def test_a_partial_listing_neither_changes_nor_replaces_the_whole_one(save, name, command, line):

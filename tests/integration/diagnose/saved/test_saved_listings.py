@@ -20,7 +20,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nfta
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from conformance.cases import all_cases
 from support.drivers.traces import trace_state
-from support.generators.some_cases import some_cases
 
 TESTS = Path(__file__).parents[3]
 CASES = [one for one in all_cases() if one.name.startswith("s") and "1.37" in one.versions]
@@ -52,7 +51,7 @@ def test_a_listed_match_that_is_unknown_decides_nothing(nft_node, tmp_path):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("options", [["-S", "-a"], ["-n", "-a"], ["-j"], ["-s"], ["-j", "-n"], ["-j", "-S"]])
 def test_listings_of_the_tables_of_kube_proxy(nft_node, options):
     assert TABLES
@@ -66,7 +65,7 @@ def test_listings_of_the_tables_of_kube_proxy(nft_node, options):
 
 
 @pytest.mark.slow
-@some_cases(2)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("path", sorted(TESTS.glob("integration/data/firewalls/*.nft")), ids=lambda path: path.stem)
 def test_listings_of_firewalls_give_the_same_traces(nft_node, tmp_path, path):
     def verdicts(*options):

@@ -30,7 +30,6 @@ from support.drivers.explain import read_state
 from support.drivers.saved_networks import save_network, without_json
 from support.drivers.traces import trace_state
 from support.generators.saved_forms import EDITS, SURROUNDINGS
-from support.generators.some_cases import some_cases
 from support.harness.node import node
 from support.networks.wired_node import run_ip
 
@@ -142,7 +141,7 @@ def test_files_and_kernel_give_equal_values(host, tmp_path, compat_mode, command
     assert FdbEntry("02:00:00:00:00:03", "flannel.1", "192.0.2.13", True, 99, 7, "eth0") in live.read(FDB)
 
 
-@some_cases(6)
+@pytest.mark.seeded(cases=6)
 @pytest.mark.parametrize("changed", [
     {"ip_link": None}, {"ip_addresses": "ip -j addr"}, {"bridge_link": None},
     {"ip_route": "ip -j -p route show table all"}, {"ip_route": "ip -N -d -j route show table all"},
@@ -192,7 +191,7 @@ def test_a_family_that_was_not_saved_is_unknown(host, tmp_path, changed):
     assert (list(network.routes), list(network.notes)) == (["ipv4"], ["ipv6"])
 
 
-@some_cases(6)
+@pytest.mark.seeded(cases=6)
 @pytest.mark.parametrize("commands", [{}, without_json()], ids=["json", "text"])
 @pytest.mark.parametrize("form", [*EDITS.values(), *(
     lambda text, around=around: text.join(around) for around in SURROUNDINGS.values())], ids=[*EDITS, *SURROUNDINGS])

@@ -17,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.l
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from conformance.cases import all_cases, cluster_for, nft_options_for
 from support.generators.random_rules import POD_NETWORK, traffic_for
-from support.generators.some_cases import some_cases
 from support.packets.kernel_trace import Tracer
 from support.packets.predicted import FAMILY_NAMES, differences, rule_set
 
@@ -32,7 +31,7 @@ def _cases() -> Iterator[Any]:
                 yield pytest.param(case, proxy_version, version, id=f"{case.name}-{proxy_version}-ipv{version}")
 
 
-@some_cases(6)
+@pytest.mark.seeded(cases=6)
 @pytest.mark.parametrize(("case", "proxy_version", "version"), list(_cases()))
 def test_rules_that_packets_match(tracer: Tracer, case: Any, proxy_version: str, version: int) -> None:
     one, family = tracer.node, FAMILY_NAMES[version]

@@ -13,7 +13,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_file
 from support.drivers.explain import read_state
 from support.drivers.saved_networks import save_network
 from support.drivers.traces import trace_state
-from support.generators.some_cases import some_cases
 from support.networks.wired_node import BRIDGED, OUTSIDE, wired_node
 from support.packets.connections import LONG, SHORT
 
@@ -130,7 +129,6 @@ def prediction(state, connection):
 
 
 @pytest.mark.seeded(cases=6)
-@some_cases(16)
 @pytest.mark.parametrize("name", CASES)
 def test_the_trace_is_right_or_open(name, tmp_path):
     script, connections = CASES[name]
