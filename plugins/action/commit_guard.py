@@ -9,7 +9,8 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 
-from ..plugin_utils.change.look.connection import reconnect
+from ..plugin_utils.change.judge.gate_variables import names_of_command
+from ..plugin_utils.change.look.connection import reconnect, server_of
 from ..plugin_utils.change.write.armed_guards import enter_guard_result, enter_guard_step, user_and_host
 from ..plugin_utils.change.write.runs import enter_own_guard
 from ..plugin_utils.common.arguments import given_arguments
@@ -42,6 +43,8 @@ class ActionModule(ActionBase):
                 reconnect(self._connection)
             if state == "armed":
                 arguments.setdefault("controller", user_and_host())
+            if state == "rolled_back":
+                arguments.update(self._keep_reachable(Variables.of_task(self, task_vars)))
             if state in ("armed", "present"):
                 arguments.update(agent_arguments())
             host = str(self._task.delegate_to or (task_vars or {})["inventory_hostname"])
@@ -57,3 +60,8 @@ class ActionModule(ActionBase):
         if PLAYBOOK in (task_vars or {}):
             result = alike_on_all_nodes(result)
         return without_hidden_diff(rewrite_messages(result, options.name_variables), self._task)
+
+    def _keep_reachable(self, variables: Variables) -> dict[str, Any]:
+        """Return the option with which the node refuses an undo that locks Ansible out; none for a local connection."""
+        server = server_of(self, variables)
+        return {"keep_reachable": {"connection": server, "accepted": names_of_command(variables)}} if server else {}

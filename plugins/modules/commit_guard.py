@@ -44,7 +44,8 @@ options:
         cannot be reached after the change is not confirmed.
       - V(rolled_back) rolls back the run O(run_id), or the run whose guard is armed. If no guard is armed and O(run_id)
         is not set, it undoes the last confirmed run that changed rules or options, unless that is undone. A run that
-        only stores newer objects or sets sysctls has nothing to undo after its confirmation.
+        only stores newer objects or sets sysctls has nothing to undo after its confirmation. The undo of a confirmed
+        run is refused if it would lock Ansible out.
       - V(gathered) returns the guard and the saved data of the node in RV(status), and its recent runs in RV(runs).
     type: str
     choices: [armed, confirmed, rolled_back, gathered]
@@ -92,6 +93,11 @@ options:
         controller.
     type: str
     default: ''
+  keep_reachable:
+    description:
+      - Internal. The address and port on which Ansible reaches the node.
+      - The module's action plugin sets this option. Do not set it in a task.
+    type: dict
 extends_documentation_fragment:
   - metal.nodenet.agent
   - ansible.builtin.action_common_attributes

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -53,6 +53,9 @@ class GuardOptions(AgentOptions):
     lock_timeout: int = option("int", 10)
     diff_limit: int = option("int", 5000)
     controller: str = option("str", "")
+    #: ``connection``, the host and port of Ansible. For ``gathered`` also the ``run_id`` whose undo is examined, or an
+    #: empty text for the last change. For ``rolled_back`` also the ``accepted`` names.
+    keep_reachable: Mapping[str, Any] | None = option("dict")
 
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:
@@ -187,6 +190,10 @@ def _undo(options: GuardOptions, history: History, run: runs.Run, warn: Warn, me
     state_dir, is_confirmed = options.directory, run.outcome == runs.CONFIRMED
     plan = rollback.again_after_hang(
         partial(rollback.plan_undo, state_dir, history, run, options.lock_timeout, options.takeover), messages.append)
+    if options.keep_reachable:
+        from ..runs.undo_gate import refuse_lockouts
+
+        refuse_lockouts(options.keep_reachable, history.open_modules(run), plan, warn)
     if is_confirmed:
         warn_about_later_changes(history, run, options.run, warn)
     if not options.check_mode:
@@ -235,8 +242,15 @@ def _carry_out(options: GuardOptions, plan: rollback.RollbackPlan, write: Callab
 
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
     """Return the status of the node."""
-    return {"changed": False, "status": status(options.directory), "clock": time.time(),
-            **History(options.directory).as_result()}
+    history = History(options.directory)
+    result = {"changed": False, "status": status(options.directory), "clock": time.time(), **history.as_result()}
+    if options.keep_reachable:
+        from ..runs.undo_gate import examine_undo
+
+        result.update(examine_undo(options.keep_reachable, history, partial(
+            rollback.plan_undo, options.directory, history, lock_timeout=options.lock_timeout,
+            takeover=options.takeover)))
+    return result
 
 
 _STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {

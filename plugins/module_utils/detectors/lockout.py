@@ -12,7 +12,7 @@ from ipaddress import ip_address
 from typing import Any, NamedTuple
 
 from ..harms.connections import read_traffic
-from ..harms.harm import Harm, HarmKind, Risk
+from ..harms.harm import ANSIBLE_PORT, Harm, HarmKind, Risk
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.conntrack import list_flows
 from ..netfilter.kernel.process_tree import read_process
@@ -29,8 +29,6 @@ from ..trace.model.values import network_ranges, protocol_number
 
 #: So many ancestors of a module are searched for its SSH session.
 _MOST_ANCESTORS = 30
-#: The subject of a lockout that can be neither shown nor ruled out.
-_UNKNOWN_LOCKOUT = "ansible-port"
 _RulesChanges = Callable[[], Iterable[RulesChange]]
 
 
@@ -51,7 +49,7 @@ def find_lockouts(rules_changes: _RulesChanges, service_of: Callable[[str], str]
     subjects = dict.fromkeys(subject for change in traffic.changes if change.host_ports for subject in change.causes)
     harms = [Harm(HarmKind.LOCKOUT, subject, f"takes over {port}") for subject in subjects]
     if traffic.unfinished and _may_concern(rules_changes, listeners):
-        harms.append(Harm(HarmKind.LOCKOUT, _UNKNOWN_LOCKOUT, f"the change may take over {port}", risk=Risk.UNKNOWN,
+        harms.append(Harm(HarmKind.LOCKOUT, ANSIBLE_PORT, f"the change may take over {port}", risk=Risk.UNKNOWN,
                           evidence=traffic.unfinished))
     return harms
 

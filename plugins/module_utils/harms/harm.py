@@ -17,6 +17,10 @@ if TYPE_CHECKING:
 
 #: The key of the harms in the result of a module.
 HARMS = "nodenet_harms"
+#: In the result of ``commit_guard``: the run whose undo has these harms.
+EXAMINED_RUN = "nodenet_examined_run"
+#: The subject of a lockout that no Service or floating IP is known to cause.
+ANSIBLE_PORT = "ansible-port"
 _Finding = TypeVar("_Finding")
 
 

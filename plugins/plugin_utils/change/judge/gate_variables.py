@@ -36,8 +36,13 @@ def gate_of(variables: Variables) -> Gate:
     of_command = [name for name in _ACCEPTING if name in variables.extra]
     others = _items(variables, (name for name in _ACCEPTING if name not in of_command))
     return Gate.of_modules(by_module, _items(variables, _ACCEPTING))._replace(
-        lasting=list(filter(is_plain_name, others)), of_command=_items(variables, of_command),
+        lasting=list(filter(is_plain_name, others)), of_command=names_of_command(variables),
         hides_names=bool(of_command))
+
+
+def names_of_command(variables: Variables) -> list[str]:
+    """Return the accepted names in extra variables. Those of the inventory are meant for a write, not for its undo."""
+    return _items(variables, (name for name in _ACCEPTING if name in variables.extra))
 
 
 def gate_fields(gate: Gate, module: str = "") -> dict[str, Any]:

@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The steps with which the playbook rollback undoes a run: read the runs, select one, write, and try.
 
-The write is the one that takes a failed batch back. It is urgent, so it reads no option of a module, has no verdict,
-and concerns all nodes at once.
+The write is the one that takes a failed batch back. It is urgent, so it reads no option of a module, concerns all
+nodes at once, and is refused only for a lockout. The nodes look for that while they read their runs.
 """
 
 from __future__ import annotations
@@ -29,6 +29,7 @@ from ..journal import outcomes
 from ..journal.entries import all_entries, enter
 from ..journal.outcomes import Outcome
 from ..journal.records import Done, Noted, RunsRead, RunUndone, StepSent, Stopped
+from ..judge.gate_variables import names_of_command
 from ..look.connection import server_of
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostExpectations, HostSettings
@@ -38,10 +39,11 @@ from ..pin.window_settings import TRIES, WindowSettings
 from ..write.armed_guards import enter_guard_result
 from ..write.last_command import RollbackHosts, select_run
 from ..write.result import save_running_result
-from ..write.run_selection import Choice, FleetRuns, SelectionError
+from ..write.run_selection import LAST_PER_NODE, NEWEST, Choice, FleetRuns, SelectionError
 from ..write.runs import controller_directory
 from ..write.trials.after_rollback import finish_trials, try_on_node
 from ..write.undo import roll_back_run
+from ..write.undo_lockouts import LockoutError, check_lockouts
 from .entry import HostEntry
 from .play_hosts import with_other_hosts
 from .request import RoleRequest
@@ -55,8 +57,13 @@ class Undo:
         self._steps, self._is_check = HostSteps(action, variables.raw), bool(task_of(action).check_mode)
 
     def read_runs(self) -> dict[str, Any]:
-        """Ask the node for its runs. Raises ``AnsibleError``."""
-        options = self._node().guard_options({"state": "gathered"})
+        """Ask the node for its runs, and for the lockouts of the undo. Raises ``AnsibleError``."""
+        node, given = self._node(), resolve(self._variables, "nodenet_rollback_run")
+        arguments: dict[str, Any] = {"state": "gathered", "takeover": node.settings.takeover}
+        if server := server_of(self._action, self._variables):
+            arguments["keep_reachable"] = {"connection": server,
+                                           "run_id": "" if given in (NEWEST, LAST_PER_NODE) else given}
+        options = node.guard_options(arguments)
         result = self._steps.execute({GUARD: options}, {}, is_check=True).results[GUARD].result
         if error := error_of(result):
             return {"failed": True, "msg": error}
@@ -72,13 +79,16 @@ class Undo:
         left_out = set(value("groups")["all"]) - hosts if value("ansible_limit") else set()
         runs = STATE.runs_of_nodes.all()
         fleet = FleetRuns({host: runs[host] for host in read})
+        given = resolve(self._variables, "nodenet_rollback_run")
         try:
-            choices, notes = select_run(fleet, resolve(self._variables, "nodenet_rollback_run"),
-                                        controller_directory(self._variables),
+            choices, notes = select_run(fleet, given, controller_directory(self._variables),
                                         RollbackHosts(read, hosts - set(read), left_out), self._is_check)
+            notes += check_lockouts(choices, runs, given, names_of_command(self._variables))
         except SelectionError as error:
+            reasons = error.reasons if isinstance(error, LockoutError) else {}
             enter(Noted(error.lines))
-            enter(Stopped(str(error), outcomes=dict.fromkeys(read, [outcomes.NOT_REACHED])))
+            enter(Stopped(str(error), outcomes={host: [outcomes.REFUSED, reasons[host]] if host in reasons
+                                                else [outcomes.NOT_REACHED] for host in read}))
             return {"failed": True, "msg": error.lines}
         enter(Noted(notes))
         for host, choice in choices.items():

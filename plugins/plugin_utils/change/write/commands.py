@@ -17,6 +17,7 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.utils.vars import load_extra_vars
 
 from ....module_utils.agent.installed_agent import agent_path
+from ....module_utils.harms.accepted_names import accept_option
 from ....module_utils.state_dir import StateDir
 from ...common.runtime.awx import is_awx_job
 from ...common.variables.settings import Variables
@@ -93,6 +94,13 @@ def with_takeover(undo: UndoCommand) -> str:
     """Return the command that also restores the rules of a running kube-proxy or Felix."""
     option = ", node_takeover: true" if is_awx_job() else " -e node_takeover=true"
     return _limited(undo.unlimited + option, ",".join(sorted(undo.hosts)))
+
+
+def accepting_command(run_id: str, names: Sequence[str]) -> str:
+    """Return the command that undoes a run on the hosts of the running playbook, and accepts these names."""
+    option = f', nodenet_accept: "{",".join(names)}"' if is_awx_job() else f" {accept_option(names)}"
+    command, limit = _unlimited(run_id, {}) + option, context.CLIARGS.get("subset")
+    return _limited(command, limit) if limit else command
 
 
 def _unlimited(run_id: str, of_play: Mapping[str, Any]) -> str:

@@ -171,11 +171,12 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "apply": "effects on connections that this run must not have, such as [losses]. See docs/losses.md. It adds "
                  "to node_refuse, kube_nat_refuse and calico_nat_refuse"},
         pin=Pin.MORE_ENTRIES, choices=REFUSABLE),
-    "nodenet_accept": _setting("list", "plan apply prepare remove", {
+    "nodenet_accept": _setting("list", "plan apply prepare remove rollback", {
         "plan": "subjects whose losses and unknown changes are not refused, as the summary prints them, such as "
                 "shop/old-web, 198.51.100.10 or HelmRelease/*, or the exact names that a refusal prints. It adds to "
                 "node_accept. See docs/losses.md",
-        "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown"},
+        "apply": "as in plan.yml. With nodenet_plan, it covers only the losses that the plan has shown",
+        "rollback": "the names that accept a lockout, as its refusal prints them. Only an extra variable counts"},
         protects=False, harmless=_ACCEPTS_SHOWN),
     "nodenet_serial": _setting("list", "apply prepare remove ipvs_cleanup", {
         "apply": "sizes of the batches. Unless you set it, no batch has more nodes than Ansible has forks. In the "
