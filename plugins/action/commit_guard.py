@@ -43,8 +43,7 @@ class ActionModule(ActionBase):
                 reconnect(self._connection)
             if state == "armed":
                 arguments.setdefault("controller", user_and_host())
-            if state == "rolled_back":
-                arguments.update(self._keep_reachable(Variables.of_task(self, task_vars)))
+            arguments.update(self._keep_reachable(state, task_vars))
             if state in ("armed", "present"):
                 arguments.update(agent_arguments())
             host = str(self._task.delegate_to or (task_vars or {})["inventory_hostname"])
@@ -61,7 +60,10 @@ class ActionModule(ActionBase):
             result = alike_on_all_nodes(result)
         return without_hidden_diff(rewrite_messages(result, options.name_variables), self._task)
 
-    def _keep_reachable(self, variables: Variables) -> dict[str, Any]:
+    def _keep_reachable(self, state: str, task_vars: dict[str, Any] | None) -> dict[str, Any]:
         """Return the option with which the node refuses an undo that locks Ansible out; none for a local connection."""
+        if state != "rolled_back":
+            return {}
+        variables = Variables.of_task(self, task_vars)
         server = server_of(self, variables)
         return {"keep_reachable": {"connection": server, "accepted": names_of_command(variables)}} if server else {}

@@ -78,7 +78,7 @@ def _answer(module: AnsibleModule) -> StepResult:
     outlook = compare_traffic(run, request if needs_outlook else None)
     effects = module.params["effects"]
     effect_warnings = warnings_about_effects(run, effects["sysctls"]) if effects and not outlook else []
-    built_in, untried = built_in_trials(run, request["built_in"]) if request and request.get("built_in") else ("", "")
+    built_in, untried = built_in_trials(run, request)
     return {"step_results": run.results, "checked": run.checked, "kube_proxy_mode": run.proxy_mode,
             "remembering": remembering, "differing": differing, "outlook": outlook,
             "other_guard": other_guard(steps), "effect_warnings": effect_warnings, "machine": machine_identity(),

@@ -63,15 +63,13 @@ def warnings_about_effects(run: StepsRun, sysctls: Sequence[str]) -> list[str]:
         return [printable(f"whether the pools, floating IPs and blocked ranges are in effect is unknown: {error}")]
 
 
-def built_in_trials(run: StepsRun, request: Mapping[str, Any]) -> tuple[str, str]:
+def built_in_trials(run: StepsRun, outlook_request: Mapping[str, Any] | None) -> tuple[str, str]:
     """Return the result of ``find_built_in`` for a node with changes. Without Services, they must end."""
-    runs = {step["module"]: run.options_of(step) for step in run.steps if step["module"] in MODULE_ORDER}
-    edits = edits_in(run.results)
-    prepares = any(run.results.get(stage, {}).get("changed") for stage in (BEFORE_RULES, AFTER_RULES))
-    if not (edits or prepares) or any(run.has_failed(name) for name in runs):
+    request = (outlook_request or {}).get("built_in")
+    if not request:
         return "", ""
-    removing = {name for name in edits if runs[name].get("state") == "absent"}
-    if SERVICE_MODULE in removing or all(options.get("state") == "absent" for options in runs.values()):
+    runs = {step["module"]: run.options_of(step) for step in run.steps if step["module"] in MODULE_ORDER}
+    if not _needs_trials(run, runs):
         return "", ""
     from .built_in_trials import find_built_in
     try:
@@ -79,6 +77,15 @@ def built_in_trials(run: StepsRun, request: Mapping[str, Any]) -> tuple[str, str
     except NetfilterError as error:
         run.warn([printable(f"the connections of pods to the API server and to DNS are not tried: {error}")])
         return "", printable(f"the API server and DNS ({error})")
+
+
+def _needs_trials(run: StepsRun, runs: Mapping[str, Mapping[str, Any]]) -> bool:
+    edits = edits_in(run.results)
+    prepares = any(run.results.get(stage, {}).get("changed") for stage in (BEFORE_RULES, AFTER_RULES))
+    if not (edits or prepares) or any(run.has_failed(name) for name in runs):
+        return False
+    removing = {name for name in edits if runs[name].get("state") == "absent"}
+    return SERVICE_MODULE not in removing and any(options.get("state") != "absent" for options in runs.values())
 
 
 def find_cut_bridges(run: StepsRun) -> None:

@@ -54,10 +54,7 @@ class BuiltInOrder(NamedTuple):
 def built_in_order(node: NodeState, objects: RunObjects, node_names: Sequence[str], order: TrialSet,
                    writes_services: bool) -> BuiltInOrder:
     """Return an order with the entries that a node can try. This sends nothing. Raises ``NetfilterError``."""
-    named = _named_in(ClusterLayout(objects.after, {}))
-    no_address = "the cluster's objects have no such Service"
-    if any(named.values()) and not (objects.has_earlier_run or _has_services(node)):
-        named, no_address = {}, "the node has no rules for Services yet"
+    named, no_address = _served(node, objects)
     if not writes_services:
         no_address = "no export, rule or pod of the node shows the address"
     request = ExpectationRequest([RequestedEntry(_to_service(target))
@@ -79,6 +76,14 @@ def built_in_order(node: NodeState, objects: RunObjects, node_names: Sequence[st
                 untried[_why_untried(entries) or no_address].append(subject)
     return BuiltInOrder(order._replace(entries=[entry._replace(is_built_in=True) for entry in usable]),
                         ", ".join(f"{' and '.join(subjects)} ({reason})" for reason, subjects in untried.items()))
+
+
+def _served(node: NodeState, objects: RunObjects) -> tuple[dict[str, list[str]], str]:
+    """Return the result of ``_named_in`` if the node has rules for Services, and why a Service can be missing in it."""
+    named = _named_in(ClusterLayout(objects.after, {}))
+    if any(named.values()) and not (objects.has_earlier_run or _has_services(node)):
+        return {}, "the node has no rules for Services yet"
+    return named, "the cluster's objects have no such Service"
 
 
 def _with_client(entries: Sequence[EntryTargets], clients: NodeClients) -> list[EntryTargets]:

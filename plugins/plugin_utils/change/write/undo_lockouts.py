@@ -44,17 +44,21 @@ def check_lockouts(choices: Mapping[str, Choice], gathered: Mapping[str, Mapping
              for harm in _harms_of(gathered[host], run_id)]
     decision = decide(harms, dict.fromkeys(undone, GatedHost(rollback_gate(accepted))))
     refused = [harm for harm in decision.harms if harm.ruling == Ruling.REFUSED]
-    if not refused:
-        return [f"{'Accepted' if harm.ruling == Ruling.ACCEPTED else 'Warning'}: {_with_hosts(harm)}."
-                for harm in decision.harms]
+    if refused:
+        selected = LAST_PER_NODE if given == LAST_PER_NODE else next(iter(undone.values()))
+        raise _refusal(refused, selected, list(undone), decision.exact_names)
+    return [f"{'Accepted' if harm.ruling == Ruling.ACCEPTED else 'Warning'}: {_with_hosts(harm)}."
+            for harm in decision.harms]
+
+
+def _refusal(refused: Sequence[Harm], selected: str, hosts: Sequence[str], names: Sequence[str]) -> LockoutError:
     reasons = {host: undo_text(harm) for harm in refused for host in harm.hosts}
-    selected = LAST_PER_NODE if given == LAST_PER_NODE else next(iter(undone.values()))
     advice = [KEEP_ACCESS]
-    if others := [host for host in undone if host not in reasons]:
+    if others := [host for host in hosts if host not in reasons]:
         advice += [f"To undo it only on {compact_hosts(others)}:", f"  {rollback_command(selected, others)}"]
     advice += ["To undo it anyway, if you have a console or another way to the nodes:",
-               f"  {accepting_command(selected, decision.exact_names)}"]
-    raise LockoutError(f"The rollback is refused: {first_of(map(_with_hosts, refused), '; ')}.", advice, reasons)
+               f"  {accepting_command(selected, names)}"]
+    return LockoutError(f"The rollback is refused: {first_of(map(_with_hosts, refused), '; ')}.", advice, reasons)
 
 
 def _harms_of(result: Mapping[str, Any], run_id: str) -> list[Harm]:

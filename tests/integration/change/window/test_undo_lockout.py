@@ -118,7 +118,7 @@ def test_the_rollback_of_an_armed_run_is_never_refused(site, stack, agent):
 
 
 def test_an_unknown_lockout_is_only_a_warning(agent, monkeypatch):
-    def fail(*_arguments):
+    def fail(*_arguments, **_options):
         raise NetfilterError("nft has failed")
 
     edit(agent, "floating IP in iptables")
