@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import Any
 
 from ..cluster.input import cluster_objects, node_name_of
@@ -13,7 +13,7 @@ from ..cluster.inside import ClusterAddresses, check_sources
 from ..cluster.own_node import find_own_node
 from ..felix.address_names import address_names
 from ..netfilter.model import DesiredState
-from ..netfilter.nftables.egress_rules import KEEP, EgressRule, render_part
+from ..netfilter.nftables.egress_rules import KEEP, EgressRule, entry_name, render_part, rules_in
 from ..netfilter.nftables.model import NftTable
 from ..netfilter.nftables.own_table import EGRESS_MODULE, with_announced
 from ..netfilter.rules.addresses import family_of, parse_address
@@ -22,13 +22,13 @@ from ..own_table.entry_checks import refuse_empty_key, refuse_group_addresses
 from ..pods.cluster_pods import ClusterPods
 from ..pods.local import LOCAL_PODS
 from ..pods.lookup import PodLookup, describe_gone, unknown_pods
-from ..pods.selection import SelectedPod, pod_selectors, selected_pods
+from ..pods.selection import SelectedPod, names_pods, pod_selectors, selected_pods
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane
 from ..reconcile.result import LEFT_OUT
-from ..reconcile.traffic import LISTED_EGRESS
+from ..reconcile.traffic import ENDED_EGRESS, LISTED_EGRESS
 from ..trace.model.ranges import intersect
 from ..trace.model.values import network_ranges
 from .entries import EgressEntry, addresses_by_name, read_entries
@@ -61,7 +61,8 @@ class _NodeEntries:
         pods.note_own_addresses([entry.address for entry in self._entries if entry.address != KEEP])
         self._rules: dict[str, list[EgressRule]] = {}
         families = options.families or self._node.families()
-        context.node.facts[LISTED_EGRESS] = addresses_by_name(self._entries, families)
+        listed = addresses_by_name(self._entries, families)
+        _note_entries(context, listed, self._ended_entries(listed, families, pods) if context.task else [])
         for entry in self._entries:
             if not set(entry.families) & set(families):
                 self.warnings.append(f"{entry.place} is ignored, because this run does not manage {entry.families[0]}")
@@ -74,6 +75,15 @@ class _NodeEntries:
         # Also without pods, so that the first one gets its replies, and a review sees if two nodes have one address.
         announced = [address for address in self._announced if family_of(address) == family]
         return with_announced(part, EGRESS_MODULE, family, announced)
+
+    def _ended_entries(self, listed: Container[str], families: Sequence[str], pods: PodLookup) -> list[str]:
+        """Return the entries that the list no longer has, and whose rule has outlived all their pods."""
+        rules = {entry_name(family, rule.source_name, rule.destinations): rule
+                 for family in families for rule in rules_in(self._node.own_table(family))}
+        return [name for name, rule in rules.items()
+                if name not in listed and names_pods(rule.source_name) and pods.shows_names
+                and not pods.directory.addresses_of(rule.source_name)
+                and all(family_of(source) and pods.directory.name_at(source) is None for source in rule.sources)]
 
     def _look_up(self, options: EgressOptions, exported: Mapping[str, Sequence[SelectedPod]],
                  pods: PodLookup) -> dict[str, Sequence[str]]:
@@ -135,11 +145,17 @@ def exported_pods(options: EgressOptions, objects: Sequence[Any]) -> dict[str, l
             for selector, pods in selected.items()}
 
 
+def _note_entries(context: RunContext, listed: Mapping[str, str], ended: Sequence[str]) -> None:
+    """Tell the comparisons the entries of the task. A run also plans other lists on its node, such as the last one."""
+    if context.task:
+        context.node.facts.update({LISTED_EGRESS: listed, ENDED_EGRESS: ended})
+
+
 def _build(options: EgressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
     pods = PodLookup(EGRESS_MODULE, context)
     context.finish, context.translating_module = pods.finish, EGRESS_MODULE
     if not options.has_desired_state:
-        context.node.facts[LISTED_EGRESS] = {}
+        _note_entries(context, {}, [])
         return OwnTableDataplane(EGRESS_MODULE, lambda _family: None, address_names=address_names)
     entries = _NodeEntries(options, objects, context, pods)
     return OwnTableDataplane(EGRESS_MODULE, entries.desired, entries.warnings, address_names=address_names)

@@ -39,6 +39,8 @@ HAS_PROPOSED_PODS = "has proposed pods"
 RELEASED = "released floating IPs"
 #: The fact of a node state that has the address of each egress entry of the run, by its name.
 LISTED_EGRESS = "egress entries"
+#: The fact of a node state that has ``RulesChange.ended_egress_entries``.
+ENDED_EGRESS = "egress entries whose pods are gone"
 #: The time limit for reading the tracked connections.
 _FLOW_SECONDS = 30
 
@@ -72,6 +74,7 @@ def with_surroundings(change: RulesChange, node: NodeState) -> RulesChange:
                              other_tables=partial(other_tables, node, change.after),
                              tracked_hosts=partial(tracked_hosts, change.before) if node.is_live else None,
                              egress_entries=node.facts.get(LISTED_EGRESS),
+                             ended_egress_entries=node.facts.get(ENDED_EGRESS, ()),
                              last_egress_entries=of_egress.egress_entries if of_egress else None)
     if changes_choices(change):
         change = _with_other_masquerading(change, node)

@@ -103,7 +103,8 @@ def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str],
         if only_kind in (None, EffectKind.FLOATING_IP):
             effects += floating_ip_effects(node, traced, entries, None if before is after else before.entries)
         if choices.all and only_kind in (None, *_WITH_SOURCES):
-            effects = _with_sources(effects, traced, choices, after, replies, SourceChoices(change.before))
+            of_sources = _of_sources(traced, choices, after, replies, SourceChoices(change.before))
+            effects = _with_sources(effects, _with_lost_sources(list(of_sources), node, change))
         stops = [] if only_kind else list(_pod_stops(traced, after))
         gaps = [*traced.rules.gaps, *_hidden_dataplanes(node)]
         return NodeEffects([_with_gaps(effect, gaps) for effect in effects],
@@ -142,22 +143,33 @@ def _unknown(entries: CalicoEntries, choices: SourceChoices, family: str, reason
     return NodeEffects([EntryEffect(kind, entry, family, EffectState.UNKNOWN, reason) for kind, entry in keys])
 
 
-def _with_sources(effects: Sequence[EntryEffect], traced: TracedNode, choices: SourceChoices,
-                  side: _Side, replies: Replies, old_choices: SourceChoices) -> list[EntryEffect]:
-    """Add the egress entries that have pods on the node. A floating IP gets the worse of its two directions."""
-    egress, old = [], {(choice.entry, choice.address) for choice in old_choices.all}
-    outgoing: dict[tuple[EffectKind, str], EntryEffect] = {}
+def _of_sources(traced: TracedNode, choices: SourceChoices, side: _Side, replies: Replies,
+                old_choices: SourceChoices) -> Iterator[EntryEffect]:
+    """Yield the effects of the egress entries that have pods on the node, and those of the key ``outgoing``."""
+    old = {(choice.entry, choice.address) for choice in old_choices.all}
     for choice, obstacle, ways in traced_choices(traced, choices):
         effect = EntryEffect(kind_of(choice), choice.entry, side.rules.family, EffectState.UNKNOWN)
         effect = _judged(effect, ways, traced, side)
         if obstacle:
             effect = effect._replace(state=EffectState.WITHOUT_EFFECT, reason=obstacle, is_unused=False)
-        effect = replies.checked(effect, ways, (choice.entry, choice.address) not in old)
-        if effect.kind == EffectKind.EGRESS:
-            egress.append(effect)
-        elif not effect.is_unused:
-            outgoing[effect.kind, effect.entry] = effect
-    return [*(_with_outgoing(effect, outgoing.get((effect.kind, effect.entry))) for effect in effects), *egress]
+        yield replies.checked(effect, ways, (choice.entry, choice.address) not in old)
+
+
+def _with_lost_sources(effects: list[EntryEffect], node: NodeState, change: RulesChange) -> list[EntryEffect]:
+    """Mark the entries that have chosen a source with the old rules, and are without effect with the new ones."""
+    without_effect = {effect.entry for effect in effects if effect.state == EffectState.WITHOUT_EFFECT}
+    if change.before is change.after or not (lost := without_effect & SourceChoices(change.before).entries):
+        return effects
+    old = _of_family(node, RulesChange(change.before, change.before), (), EffectKind.FLOATING_IP).entries
+    lost -= {effect.entry for effect in old if effect.state == EffectState.WITHOUT_EFFECT}
+    return [effect._replace(is_lost=True) if effect.entry in lost else effect for effect in effects]
+
+
+def _with_sources(effects: Sequence[EntryEffect], of_sources: Sequence[EntryEffect]) -> list[EntryEffect]:
+    """Add the egress entries. A floating IP gets the worse of its two directions."""
+    outgoing = {(effect.kind, effect.entry): effect for effect in of_sources if not effect.is_unused}
+    return [*(_with_outgoing(effect, outgoing.get((effect.kind, effect.entry))) for effect in effects),
+            *(effect for effect in of_sources if effect.kind == EffectKind.EGRESS)]
 
 
 def _with_outgoing(effect: EntryEffect, outgoing: EntryEffect | None) -> EntryEffect:

@@ -70,7 +70,9 @@ def _without_address(choice: ChosenSource, traced: TracedNode, announced: Collec
 
 
 def _hidden(choices: SourceChoices, position: int, connections: Connections) -> str:
-    """Return which entry hides one completely. A narrower one does so only until another pod starts."""
+    """Return why an entry gets no connections. A narrower entry hides it only until another pod starts."""
+    if not connections.destinations:
+        return "all its destinations count as inside the cluster"
     choice = choices.all[position]
     wider = [other for other in choices.earlier(position, connections) if _has_all_pods(other, choice)]
     if connections.without(other.connections for other in wider):

@@ -68,9 +68,10 @@ class SourceChanges:
         """An entry also loses its rule with its last pod, and a floating IP that leaves has a loss of its own."""
         rules, listed = self._rules, self._rules.egress_entries
         floating_ips = floating_ips_in(rules.after)
-        return {choice.entry for choice in self.before.all if choice.entry not in self._after.entries and (
+        removed = {choice.entry for choice in self.before.all if choice.entry not in self._after.entries and (
             listed is not None and choice.entry not in listed if choice.chain == own_table.EGRESS
             else choice.address and intersect(address_range(choice.address), floating_ips))}
+        return removed.difference(rules.ended_egress_entries)
 
     def divided(self, connections: Connections) -> ChosenParts:
         """Divide connections whose destination no rule translates, and that no rule stops."""

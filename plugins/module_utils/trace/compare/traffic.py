@@ -82,6 +82,8 @@ class RulesChange(NamedTuple):
     egress_entries: Collection[str] | None = None
     #: Returns the address of each entry of the last run, in their order. None if the run edits no list.
     last_egress_entries: Callable[[], Mapping[str, str]] | None = None
+    #: The removed entries whose pods the node shows to be gone, although they still have a rule.
+    ended_egress_entries: Collection[str] = ()
 
 
 class _UnlistedChanges(TypedDict, total=False):

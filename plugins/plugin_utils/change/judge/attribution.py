@@ -18,6 +18,7 @@ from functools import cached_property
 from ipaddress import ip_network
 from itertools import product
 
+from ....module_utils.felix.effects.records import EffectKind
 from ....module_utils.harms.cause import Cause, worst
 from ....module_utils.harms.connections import Change
 from ....module_utils.reconcile.outlook_fields import (
@@ -84,7 +85,11 @@ class HostCauses:
         """Return why an entry that stays loses its effect."""
         if finding.cause == EffectCause.MAPPING_LACKS:
             return self.of_floating_ip(finding.effect.entry)
-        return Cause.REMOVAL if self.only_removes else Cause.EDIT
+        if self.only_removes:
+            return Cause.REMOVAL
+        # A pod can restart at an address that an earlier entry has.
+        is_of_pods = finding.effect.kind == EffectKind.EGRESS and finding.cause == EffectCause.OWN_RULES
+        return Cause.CLUSTER if is_of_pods and self._has_same_entries else Cause.EDIT
 
     def blocked_pools(self) -> Iterator[tuple[str, str]]:
         """Yield each range of a node's first rules that would block its future pods, with their pool."""
@@ -126,6 +131,11 @@ class HostCauses:
         if self._outlook is None:
             return any(module != KUBE_PROXY for module in self._edits.changing)
         return any(True for kind in (POOLS, BLOCKED_RANGES, EGRESS_ENTRIES) for _change in self._outlook.changes(kind))
+
+    @property
+    def _has_same_entries(self) -> bool:
+        """Whether the run is shown to edit no option, and no list besides that of Services."""
+        return not self._has_edits and {*self._edits.changing} <= {KUBE_PROXY, *self._edits.with_same_lists}
 
     def _of_removal(self, change: Change) -> Cause:
         is_refused = self._edits.is_removal and change.service and self._edits.is_used(change.key)

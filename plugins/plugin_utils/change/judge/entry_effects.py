@@ -186,7 +186,9 @@ def _shows(change: Change, effect: EntryEffect) -> bool:
     if effect.kind == EffectKind.POOL:
         return change.failure in (Failure.UNMASQUERADED, Failure.FOREIGN_SOURCE) and (
             not change.entries or effect.entry in change.entries)
-    if effect.kind in (EffectKind.BLOCKED_RANGE, EffectKind.EGRESS, EffectKind.INGRESS):
+    if effect.kind == EffectKind.EGRESS:
+        return change.failure == Failure.OTHER_SOURCE and effect.entry in change.entries
+    if effect.kind in (EffectKind.BLOCKED_RANGE, EffectKind.INGRESS):
         return False
     if change.floating_ip:
         return change.floating_ip == effect.entry
