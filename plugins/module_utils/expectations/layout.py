@@ -69,6 +69,8 @@ class RunObjects(NamedTuple):
     #: Whether the run writes the rules of Services, and their old objects are unknown.
     lacks_old_objects: bool = False
     is_followed: bool = False
+    #: False if the run has no objects, and ``after`` has those of the node's last run.
+    are_current: bool = True
 
 
 def is_within(network: str, networks: Iterable[str]) -> bool:

@@ -34,6 +34,7 @@ from .bridges import typical_client
 from .connections import ConnectionFinder, ExpectedConnection, NotExposed, Unresolved
 from .expectation import CLUSTER_IP, NODES, OUTSIDE, PODS, Expectation, as_address, unknown_via
 from .layout import ClusterLayout, RunObjects, of_family
+from .names import NameLookup
 from .reasons import NO_ENDPOINTS, NO_LOCAL_ENDPOINTS
 from .results import (
     BothSides,
@@ -86,6 +87,7 @@ class NodeCheck:
         self._view = with_node_ports(viewpoint_of(whole.node.read(NETWORK), self._layout, self._node, request),
                                      [side for change in whole.changes for side in (change.before, change.after)])
         self._view = with_own_pods(self._view, whole.node, request, self._layout.services)
+        self._names = NameLookup(self._layout, self._view, request, objects.are_current)
         self._new = self._old = ConnectionFinder(self._layout, self._view)
         if (before := self._old_objects(objects)) is not None:
             old = ClusterLayout(before, request.pods)
@@ -113,7 +115,8 @@ class NodeCheck:
             return self._with_arrivals(paths._replace(entries=self._entries()))
         except NetfilterError as error:
             problem = EntryProblem(one_line(error), is_certain=False, is_broken=self._has_changes)
-            return paths._replace(entries=[EntryPaths(entry.expectation, problems=[problem])
+            return paths._replace(entries=[EntryPaths(entry.expectation, problems=[problem],
+                                                      names=list(self._names.answers(entry)))
                                            for entry in self._request.entries])
 
     def _entries(self) -> list[EntryPaths]:
@@ -122,7 +125,8 @@ class NodeCheck:
         self._local_clients = {group[0].source for _entry, *sides in resolved for side in sides
                                for group in side.groups.values() if group[0].client == PODS}
         return [EntryPaths(entry.expectation, list(self._starts(entry.expectation, old, new)),
-                           list(self._problems(entry, old, new)), bool(old.problem), self._served(entry))
+                           list(self._problems(entry, old, new)), bool(old.problem), self._served(entry),
+                           list(self._names.answers(entry)), entry.expectation not in self._request.of_other_hosts)
                 for entry, old, new in resolved]
 
     def _problems(self, entry: RequestedEntry, old: _Resolved, new: _Resolved) -> Iterator[EntryProblem]:

@@ -63,6 +63,8 @@ class ExpectationRequest(NamedTuple):
     ended_pods: Sequence[str] = ()
     #: The fields of a ``SelectedPod`` for the clients of entries that need running pods.
     named_clients: Sequence[Sequence[Any]] = ()
+    #: The sources that end with ``*``, and for which the export has the namespace or a pod, even one that has ended.
+    known_patterns: Sequence[str] = ()
 
     @property
     def all_entries(self) -> list[RequestedEntry]:
@@ -201,6 +203,25 @@ class EntryProblem(NamedTuple):
     is_old: bool = True
 
 
+class Presence(TextEnum):
+    """What one source knows about a name."""
+
+    FOUND = "found"
+    ABSENT = "absent"
+    UNKNOWN = "unknown"
+
+
+class NameAnswer(NamedTuple):
+    """What one node has found out about a name in an expectation."""
+
+    name: str
+    #: What to say if it does not exist.
+    reason: str
+    in_objects: str
+    #: ``ABSENT`` says only that this node does not have it.
+    on_node: str = Presence.UNKNOWN
+
+
 class Target(NamedTuple):
     """Addresses of one family, with one port."""
 
@@ -219,6 +240,9 @@ class EntryPaths(NamedTuple):
     was_unresolved: bool = False
     #: What other nodes must reach on this one.
     served: Sequence[Target] = ()
+    names: Sequence[NameAnswer] = ()
+    #: False if only other hosts have the entry.
+    is_own: bool = True
 
 
 class Arrival(NamedTuple):
@@ -266,7 +290,7 @@ class NodePaths(NamedTuple):
 _TYPE = "@"
 _TYPES: dict[str, Any] = {record.__name__: record for record in (
     Expectation, RequestedEntry, ExpectationRequest, Handover, Way, BothSides, Start, EntryProblem, Target, EntryPaths,
-    Arrival, OuterLink, NodePaths, TrialTarget, EntryTargets, Tally, ExpectedTrial, TrialSet)}
+    NameAnswer, Arrival, OuterLink, NodePaths, TrialTarget, EntryTargets, Tally, ExpectedTrial, TrialSet)}
 
 
 def as_json(record: ExpectationRequest | NodePaths | TrialSet) -> str:

@@ -89,7 +89,14 @@ class ClusterPods(NamedTuple):
                          if not pods[name].addresses and (addresses := sorted(_running_addresses(pod)))},
                         {name: owner for name, pod in by_name.items() if (owner := _renaming_owner(pod))},
                         uids=_uids(by_name))
-        return directory if has_all or ALL_PODS in kinds[MARKER_KIND] else directory._with_endpoints(kinds)
+        if not (has_all or ALL_PODS in kinds[MARKER_KIND]):
+            directory = directory._with_endpoints(kinds)
+        return directory._with_namespaces(kinds["Namespace"])
+
+    def _with_namespaces(self, objects: Iterable[Any]) -> ClusterPods:
+        """If all Pods were read, that includes those of each Namespace without any."""
+        names = {str(value_at(item, "metadata", "name")) for item in objects}
+        return self._replace(namespaces=sorted(names.union(self.namespaces))) if names and self.has_all else self
 
     def _with_endpoints(self, kinds: Mapping[str, Sequence[Any]]) -> ClusterPods:
         """Return the directory of objects that may lack some Pods."""

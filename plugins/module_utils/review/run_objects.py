@@ -39,7 +39,7 @@ def _with_last_run(task: ModuleOptions, params: Mapping[str, Any], has_services:
     last = other_readable_params(replace(task, cluster=None), stored)
     objects = RunObjects((), None, has_earlier_run, lacks_old_objects=has_services and not last)
     if task.state != "present" or not (task.cluster or has_services):
-        return objects._replace(after=items_in(last) if last else ())
+        return objects._replace(after=items_in(last) if last else (), are_current=False)
     if has_services and other_readable_params(task, stored):
         objects = objects._replace(before=items_in(last))
     in_file = cluster_objects(task, None, []) if task.cluster else None

@@ -30,7 +30,7 @@ from itertools import filterfalse
 from typing import NamedTuple
 
 from ....module_utils.expectations.expectation import OUTSIDE, PODS, Expectation
-from ....module_utils.expectations.results import EntryPaths, EntryProblem, Fate, NodePaths, Start
+from ....module_utils.expectations.results import EntryPaths, EntryProblem, Fate, NodePaths, Presence, Start
 from ....module_utils.trace.model.ranges import ANY, Ranges, intersect, subtract, union
 from .grades import Grade, Graded, grade_ends, wrong_source
 from .paths import FleetPaths, PathEnd
@@ -88,7 +88,7 @@ class TracedFleet:
         parts: dict[Expectation, dict[str, EntryPaths]] = defaultdict(dict)
         for host, paths in self.hosts.items():
             for entry in paths.entries:
-                parts[entry.expectation][host] = self._with_receivers(entry)
+                parts[entry.expectation][host] = self._with_receivers(self._with_new_pods(entry))
         return parts
 
     @cached_property
@@ -98,6 +98,14 @@ class TracedFleet:
             for name, address in paths.own_pods:
                 addresses[name].append(address)
         return addresses
+
+    def _with_new_pods(self, entry: EntryPaths) -> EntryPaths:
+        """A pod that only the export lacks is no mistake. Its node shows it, but the others cannot trace it."""
+        pod = next((answer.name for answer in entry.names if answer.name in self._shown_pods
+                    and answer.in_objects == Presence.ABSENT and answer.on_node != Presence.FOUND), "")
+        unknown = EntryProblem(f"only its own node shows the pod {pod}. Export the Pods again", is_certain=False)
+        return entry._replace(problems=[unknown if pod and problem.is_certain else problem
+                                        for problem in entry.problems])
 
     def _with_receivers(self, entry: EntryPaths) -> EntryPaths:
         """The node of the pod in the key ``reaches`` has the last word on its addresses."""

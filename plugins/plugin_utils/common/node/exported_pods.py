@@ -9,12 +9,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.cluster.known_pools import KnownPools
 from ....module_utils.cluster.lenient import mappings_among, value_at
 from ....module_utils.expectations.expectation import Expectation, as_address
 from ....module_utils.expectations.layout import ClusterLayout, is_within, of_family, valid_networks
 from ....module_utils.messages import first_names
 from ....module_utils.pods.cluster_pods import ClusterPods
-from ....module_utils.pods.selection import ANY_POD, SelectedPod, selected_pods
+from ....module_utils.pods.selection import ANY_POD, SelectedPod, selected_pods, selects
 from ..cluster.file import load_items, no_garbage_collection
 from ..cluster.reduce import ReducedFile
 from ..cluster.saved_pods import saved_cluster_pods
@@ -33,6 +34,9 @@ class ExportedPods(NamedTuple):
     pools: Sequence[str] = ()
     #: The podCIDRs of all Nodes.
     networks: Sequence[str] = ()
+    #: See ``ClusterPods``.
+    namespaces: Sequence[str] = ()
+    known_pools: KnownPools = KnownPools()
 
     @classmethod
     def of(cls, layout: ClusterLayout, pods: ClusterPods, endpoint_names: Mapping[str, str]) -> ExportedPods:
@@ -44,7 +48,7 @@ class ExportedPods(NamedTuple):
         return cls({node: layout.pods_on(node) for node in layout.nodes}, layout.node_by_pod,
                    {**by_name, **pods.addresses_by_name()}, pods.has_all, layout.pools,
                    [cidr for node in layout.nodes.values()
-                    for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))])
+                    for cidr in valid_networks(value_at(node, "spec", "podCIDRs"))], pods.namespaces)
 
     @classmethod
     def in_file(cls, file: ReducedFile) -> ExportedPods:
@@ -52,7 +56,9 @@ class ExportedPods(NamedTuple):
         def read(_name: str) -> ExportedPods:
             pods = saved_cluster_pods(file.path)
             with no_garbage_collection():
-                return cls.of(ClusterLayout(load_items(file.path), pods.nodes), pods, file.pod_names)
+                items = load_items(file.path)
+                exported = cls.of(ClusterLayout(items, pods.nodes), pods, file.pod_names)
+                return exported._replace(known_pools=KnownPools.of(items))
 
         return once_per_run("pods", [file.path], read)
 
@@ -72,7 +78,12 @@ class ExportedPods(NamedTuple):
                                                    for node, own in self.by_node.items()))
         return {"pods": {address: self.node_by_address[address] for address in addresses & self.node_by_address.keys()},
                 "named_pods": named, "has_all_pods": self.are_all,
-                "named_clients": [list(pod) for pods in clients.values() for pod in pods]}
+                "named_clients": [list(pod) for pods in clients.values() for pod in pods],
+                "known_patterns": sorted(word for word in words if word.endswith(ANY_POD) and self._has_any(word))}
+
+    def _has_any(self, pattern: str) -> bool:
+        return pattern.removesuffix(f"/{ANY_POD}") in self.namespaces or any(
+            selects(pattern, name) for name in self.by_name)
 
     def _sample(self, pods: Sequence[SelectedPod], nodes: Sequence[str]) -> Sequence[SelectedPod]:
         """Return those of a host's own Node, and one of each other Node."""

@@ -1,0 +1,64 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Says whether a pod can get the address of a floating IP. Its clients would then reach the pod of the floating IP.
+
+====================================  =================================================================================
+network                               it gives addresses to pods
+====================================  =================================================================================
+an IPPool                             unless it is disabled, or its ``allowedUses`` lack ``Workload``
+any other pool in the node's sets     if it is masqueraded or has pods. The others only exempt a network
+the podCIDR of a Node                 if there is no IPPool, because Calico's own address management ignores it
+====================================  =================================================================================
+
+Only mappings are judged. For the floating IPs in the annotations of Pods, Calico itself demands a pool.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+from ..netfilter.rules.addresses import parse_address, parse_network
+from .inside import networks_among, pod_cidrs
+from .lenient import mappings_among, value_at
+
+
+class KnownPools(NamedTuple):
+    """What the objects of a cluster say."""
+
+    open: Sequence[str] = ()
+    closed: Sequence[str] = ()
+    pod_cidrs: Sequence[str] = ()
+
+    @classmethod
+    def of(cls, objects: Iterable[Any]) -> KnownPools:
+        """Read objects, or the items of the option ``pools``. Invalid ones are skipped."""
+        items = [item for entry in mappings_among(list(objects))
+                 for item in mappings_among(entry.get("items") or [entry])]
+        pools = [item for item in items if item.get("kind") == "IPPool"]
+        cidrs = {is_open: networks_among(value_at(pool, "spec", "cidr") for pool in pools if _is_open(pool) == is_open)
+                 for is_open in (True, False)}
+        return cls(cidrs[True], cidrs[False], pod_cidrs(items))
+
+    def joined(self, other: KnownPools) -> KnownPools:
+        """Return what both say."""
+        return KnownPools(*([*own, *of_other] for own, of_other in zip(self, other)))
+
+    def pool_with(self, address: str, in_sets: Sequence[str]) -> str:
+        """Return the network that can give an address to a pod, or an empty text. ``in_sets``: the node's pools."""
+        candidates = list(self.open)
+        if not network_with(self.closed, address):
+            candidates += [*in_sets, *(() if self.open else self.pod_cidrs)]
+        return network_with(candidates, address)
+
+
+def _is_open(pool: Any) -> bool:
+    uses = value_at(pool, "spec", "allowedUses") or ["Workload"]
+    return value_at(pool, "spec", "disabled") is not True and isinstance(uses, list) and "Workload" in uses
+
+
+def network_with(networks: Iterable[str], address: str) -> str:
+    """Return the first of some networks that has an address; an empty text if none has."""
+    wanted = parse_address(address)
+    return next((network for network in networks_among(networks) if parse_network(network).contains(wanted)), "")
