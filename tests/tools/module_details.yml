@@ -23,7 +23,8 @@ shared:
       - A refusal comes before the write, and in check mode too. With V([]), RV(traffic) in check mode shows the effects
         of a plan.
       - Pods count as blocked if a new blocked range has pods, their pool, an endpoint or a gateway of the node, or if a
-        new floating IP is the address of a pod on the node. The default never refuses O(state=absent).
+        new floating IP is the address of a pod on the node, or one that a pool can give to a pod. The default never
+        refuses O(state=absent).
       - V(losses) - connections fail that could work before, whatever the effect. The module knows only its own changes
         on its own node, so a floating IP that moves to another node is a loss, too.
       - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections before, or they were forwarded.

@@ -38,6 +38,7 @@ from .incomplete import audit_incomplete
 from .kept_proxy import PROXY
 from .link_answers import answer_findings
 from .old_export import judge_export
+from .pooled_addresses import pool_findings
 from .uncompared import uncompared_parts
 from .unmatched import Unmatched, find_unmatched
 from .unused import UNUSED_NOT_COMPARED
@@ -182,7 +183,7 @@ def _with_effects(audited: ModuleAudit, comparison: Comparison, audits: Sequence
     summary, params = dict(audited.summary or {}), comparison.params
     compared = next((other.result for other in audits if other.module == "floating_ip"), None)
     findings = effect_findings(node, audited.diagnosis, compared, summary)
-    findings += answer_findings(node, comparisons, summary)
+    findings += [*answer_findings(node, comparisons, summary), *pool_findings(node, comparisons)]
     if summary and NODE not in summary:
         summary[NODE] = own_node_name(node, params, comparison.objects or ())
     return audited._replace(of_entries=findings, summary=summary)

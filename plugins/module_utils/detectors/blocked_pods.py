@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
 
 from ..felix.address_names import shown_entries
+from ..felix.floating_ips.pod_pools import POD_POOLS
 from ..harms.cause import Cause
 from ..harms.harm import Harm, HarmKind, Risk
 from ..kube_proxy.nftables.current import service_ranges
@@ -25,16 +26,13 @@ from ..reconcile.node_rules import nftables_tables
 from ..reconcile.outlook_fields import BLOCKED_RANGES, FLOATING_IPS
 from ..reconcile.traffic import known_pods, tracked_hosts
 from ..trace.compare.frontends import cluster_ips, service_addresses
-from ..trace.compare.pools import ALL_POOLS, MASQUERADED_POOLS, set_members
+from ..trace.compare.pools import MASQUERADED_POOLS, set_members
 from ..trace.compare.range_hosts import routed_networks
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import Ranges, contains, intersect, single, subtract, union
 from ..trace.model.values import network_ranges
-
-#: The sets with the pools of pods. The set of masqueraded pools can also have those of load balancers.
-_POD_POOLS = [name for name in ALL_POOLS if name not in MASQUERADED_POOLS]
 
 
 def blocked_pods(rules_changes: Callable[[], Iterable[RulesChange]], context: RunContext) -> list[Harm]:
@@ -84,7 +82,7 @@ def _addresses_in_use(rules: RuleSet, context: RunContext, searched: Ranges) -> 
                      for gateway, _interface in route.next_hops if gateway)
     # A pool can also exist only for floating IPs, or to keep a network from being masqueraded.
     signs_of_pods = union([around.own_pods, endpoints, *set_members([rules], MASQUERADED_POOLS)])
-    pools = [(text, addresses) for addresses, text in set_members([rules], _POD_POOLS).items()
+    pools = [(text, addresses) for addresses, text in set_members([rules], POD_POOLS).items()
              if intersect(addresses, signs_of_pods)]
     pools += [(text, known_pods(rules.family, [text]).pods) for text in context.pod_networks]
     return [("the pod {}", around.own_pods), ("the endpoint {}", endpoints),

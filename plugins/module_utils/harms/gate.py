@@ -8,7 +8,8 @@ On each of its hosts, a harm gets the first ruling that applies:
 1. *Accepted*, if an accepted name covers it, and a pinned plan, if there is one, has shown it.
 2. *Refused*, if the host refuses its effect, or under the default gate its cause. Lockouts, broken expectations and a
    second answer for an announced address need no setting. Neither does the loss of a floating IP that the plan of a
-   strict window lacks. The gate of a rollback refuses only a certain lockout.
+   strict window lacks. The gate of a rollback refuses only a certain lockout. An expectation that names nothing is
+   refused by each review, and by no write.
 3. *Reported* otherwise.
 
 For example, a run removes shop/web and shop/cart, with ``node_refuse: [losses]`` and ``nodenet_accept: [shop/cart]``.
@@ -52,6 +53,8 @@ class Gate(NamedTuple):
     #: Whether the command line replaces a variable, so that its lasting names are unknown.
     hides_names: bool = False
     is_rollback: bool = False
+    #: Whether the use only reviews, so that its refusal holds no repair back.
+    is_review: bool = False
 
     @classmethod
     def of_modules(cls, by_module: Mapping[str, Sequence[str]], accepted: Sequence[str]) -> Gate:
@@ -147,6 +150,8 @@ def _is_refused(harm: Harm, host: GatedHost) -> bool:
         return harm.kind == HarmKind.LOCKOUT and harm.is_certain
     if harm.kind in _ALWAYS_REFUSED:
         return True
+    if harm.kind == HarmKind.MISSING_NAME:
+        return gate.is_review
     # A strict window compares its other losses on each node. These need the results of all nodes.
     needs_all_nodes = harm.kind == HarmKind.LOST_EFFECT or harm.subject in host.floating_ips
     if host.shown and host.shown.is_strict and not harm.is_shown and needs_all_nodes:

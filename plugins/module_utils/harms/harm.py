@@ -34,12 +34,16 @@ class HarmKind(TextEnum):
     #: Ansible could not reach the node again.
     LOCKOUT = "lockout"
     EXPECTATION = "expectation"
+    #: An expectation names something that does not exist.
+    MISSING_NAME = "missing name"
     #: Another machine answers for an address that the node would announce.
     ANSWERED = "answered address"
     #: A floating IP moves to where it does not work, or takes the address of a machine.
     FLOATING_IP = "floating IP"
     #: A floating IP that stays loses ``announce``, ``outgoing`` or a port.
     MAPPING_KEY = "mapping key"
+    #: A floating IP is in a pool that gives addresses to pods.
+    POOLED = "pooled address"
     LOST_EFFECT = "lost effect"
     BLOCKED_PODS = "blocked pods"
     #: In a preview: an effect of a manifest that rules do not show.

@@ -13,6 +13,8 @@ from ..announcements.link_answer import LINK_ANSWERS
 from ..cluster.input import with_one_file
 from ..cluster.lenient import value_at
 from ..detectors.answered_addresses import answers_for_verdict
+from ..detectors.node_pools import node_pools
+from ..detectors.pooled_addresses import NODE_POOLS
 from ..felix.effects.judge import node_effects
 from ..felix.effects.records import EFFECTS, NodeEffects
 from ..felix.options import FloatingIPOptions
@@ -25,12 +27,14 @@ from ..netfilter.nftables.own_table import EGRESS, EGRESS_MODULE
 from ..netfilter.rules.addresses import family_of
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
+from ..pods.places import pod_places
 from ..reconcile.dataplane import RunPlan
 from ..reconcile.outlook_fields import EGRESS_ENTRIES, FLOATING_IPS, POOLS, OutlookFields
 from ..reconcile.result import ModuleEdits, may_need_use
 from ..reconcile.traffic import ALL_DESTINATIONS, LISTED_EGRESS, RELEASED, with_surroundings
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..runs.module_run import validated_run
+from ..state_dir import DEFAULT_PATH
 from ..trace.compare.chosen_sources import SourceChoices
 from ..trace.compare.surroundings import Surroundings
 from ..trace.compare.traffic import RulesChange, TrafficEffects
@@ -55,7 +59,7 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
     ``runs``: see ``plan_in_order``. ``traffic`` of the result is None unless several modules change rules, or
     ``compares_all`` lifts the limit of destinations. ``expectations``: see ``ExpectationRequest.as_argument``.
     With ``edits``, the result also has the causes of the effects. With ``effects``, it says whether the entries of
-    Calico's modules have theirs; its key ``sysctls`` has those that the run sets to 1.
+    Calico's modules have theirs; its key ``sysctls`` has those that the run sets to 1, and ``state_dir`` is the node's.
     ``own_rows``: the comparison in the result of the only module, if this process has made it.
     """
     source = [validated_run(expectations["module"], expectations["options"])] if expectations else []
@@ -69,9 +73,11 @@ def outlook(runs: Sequence[ModuleRun], compares_all: bool = False, expectations:
         _add_effects(result, whole, changes, changing, compares_all, is_joint, edits, None if is_joint else own_rows)
     entries: dict[str, Any] = {}
     if effects is not None:
+        state_dir = effects.get("state_dir", DEFAULT_PATH)
         entries = {EFFECTS: node_effects(whole.node, whole.changes, effects["sysctls"]).to_text(),
                    "moves_jump": bool(runs) and any(map(_moves_jump, whole.changes)),
-                   LINK_ANSWERS: _link_answers(whole, runs, result)}
+                   LINK_ANSWERS: _link_answers(whole, runs, result),
+                   NODE_POOLS: list(node_pools(whole.node, whole.changes, state_dir))}
     if expectations:
         entries.update(_expected(whole, expectations, source[0], list(result["after"].get(POOLS, ())), bool(runs)))
     return {**result, **entries}
@@ -186,7 +192,7 @@ def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | No
             "uplink_addresses": list(_uplink_addresses(node)) if has_new_pool else [],
             "routes": routes, "has_all_routes": has_all_routes,
             "released": sorted(node.facts.get(RELEASED, ())), "pod_names": {},
-            "pods": _places(node, [pod for side in (before, after) for pod in side.get(FLOATING_IPS, {}).values()])}
+            "pods": pod_places(node, [pod for side in (before, after) for pod in side.get(FLOATING_IPS, {}).values()])}
 
 
 def _uplink_addresses(node: NodeState) -> Iterator[str]:
@@ -194,13 +200,6 @@ def _uplink_addresses(node: NodeState) -> Iterator[str]:
     shared = {family: Surroundings.of(network, family).networks for family in network.routes}
     return (route.address for route in node.local_routes()
             if intersect(network_ranges(route.address), shared.get(str(family_of(route.address)), ())))
-
-
-def _places(node: NodeState, pods: Sequence[str]) -> dict[str, str]:
-    """Return the ``PodPlace`` of each address."""
-    families = {pod: str(family_of(pod)) for pod in pods}
-    around = {family: Surroundings.of(node.read(NETWORK), family) for family in set(families.values())}
-    return {pod: around[families[pod]].place_of(network_ranges(pod)).value for pod in pods}
 
 
 def _cluster_cidrs(rules: RuleSet) -> list[str]:

@@ -18,6 +18,7 @@ from ..detectors.entry_losses import entry_losses
 from ..detectors.frontends import frontend_harms
 from ..detectors.ingress import edit_of, ingress_lockouts
 from ..detectors.lockout import find_lockouts, lockout_text
+from ..detectors.node_pools import pooled_by_task
 from ..harms.cause import Cause
 from ..harms.connections import read_traffic
 from ..harms.gate import BY_CAUSE, Gate, refused_on_node
@@ -81,6 +82,8 @@ def _of_rules(module: str, plan: RunPlan, context: RunContext, gate: Gate) -> It
         yield from _of_connections(plan, context, gate)
     if context.has_verdict:
         return
+    if node.is_live and gate.refused:
+        yield from pooled_by_task(rules_changes, context)
     if LOSSES in gate.refused:
         yield from frontend_harms(module, context.plans, context, ())
         yield from entry_losses(context.plans, node)

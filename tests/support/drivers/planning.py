@@ -39,7 +39,8 @@ MODULES = {module.__name__.rpartition(".")[2]: module
 
 def _settings(host, options, gate, expectations):
     steps = {name: Options(values, {}) for name, values in options.items()}
-    return HostSettings(host, steps, {}, "", "", False, gate, expectations, WindowSettings({}, {}), None)
+    state_dir = next((values["state_dir"] for values in options.values() if "state_dir" in values), "")
+    return HostSettings(host, steps, {}, "", state_dir, False, gate, expectations, WindowSettings({}, {}), None)
 
 
 class ForkedModules(NodeModules):

@@ -102,6 +102,11 @@ def external_addresses(raws: Iterable[object]) -> Iterator[tuple[str, str]]:
         yield f"{place}: external", read_address(FieldReader(place, raw, []), "external", raw.get("external")).text
 
 
+def mapped_addresses(raws: Iterable[object] | None) -> set[str]:
+    """Return the floating IPs of all mappings, whether or not their pods run. Raises :class:`ObjectError`."""
+    return {address for _place, address in external_addresses(split_bare_addresses(raws or ())[1])}
+
+
 def check_keys(raws: Iterable[object]) -> None:
     """Raise :class:`ObjectError` if two mappings have one address, and one of them has a key that goes beyond Felix."""
     first: dict[str, tuple[str, Any]] = {}

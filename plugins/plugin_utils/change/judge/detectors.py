@@ -14,6 +14,7 @@ from ....module_utils.harms.harm import Harm, HarmKind, Risk
 from ....module_utils.harms.of_connections import gap_harm, lost_connections, other_effects
 from ....module_utils.trace.compare.effects import LOSSES, Effect
 from ...common.expected.grades import Grade
+from ...common.expected.missing_names import MissingName
 from ...common.expected.outcomes import ExpectationResult
 from ...common.report.host_ranges import compact_hosts
 from .attribution import HostCauses
@@ -43,6 +44,25 @@ def of_expectations(results: Iterable[ExpectationResult]) -> Iterator[Harm]:
             risk = Risk.UNKNOWN if result.grade == Grade.UNKNOWN else Risk.LOSS
             yield Harm(HarmKind.EXPECTATION, result.subject, f"{result.text}: {result.scope}", risk=risk,
                        hosts=(result.host,), finding=result._replace(host="", client=""))
+
+
+def of_missing_names(missing: Iterable[MissingName], results: Iterable[ExpectationResult]) -> Iterator[Harm]:
+    """Yield the expectations that protect nothing. One that the run breaks has its harm already."""
+    broken = {result.text for result in results if result.is_broken}
+    for name in (name for name in missing if name.text not in broken):
+        yield Harm(HarmKind.MISSING_NAME, name.subject, name.reason, risk=Risk.NO_LOSS, refused_by=(),
+                   identity=f"{name.text}: {name.name}", finding=name._replace(hosts=()), hosts=name.hosts)
+
+
+def of_pooled_addresses(hosts: Mapping[str, HostEvidence]) -> Iterator[Harm]:
+    """Yield the floating IPs that the run puts into a pool. One that some host has there already is left to audits."""
+    pooled = [(host, address) for host, evidence in hosts.items() for address in evidence.pooled_addresses]
+    # A repair also brings a pool back into the sets.
+    old = {address.address for host, address in pooled
+           if address.was_mapped and not (address.is_new_pool and hosts[host].edits.may_edit(address.pool))}
+    for host, address in pooled:
+        if address.address not in old:
+            yield address.harm()._replace(hosts=(host,))
 
 
 def of_floating_ip(floating: FleetFloatingIP, causes: Mapping[str, HostCauses]) -> Iterator[Harm]:

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.announcements.link_answer import LINK_ANSWERS, LinkAnswer
+from ....module_utils.detectors.pooled_addresses import PooledAddress
 from ....module_utils.expectations.results import EXPECTED, TRIABLE, NodePaths, from_json
 from ....module_utils.felix.effects.records import EFFECTS, NodeEffects
 from ....module_utils.harms.connections import Traffic
@@ -26,6 +27,8 @@ from .run_edits import RunEdits
 _OF_NODE_PORTS = ("nodeport_addresses", "localhost_nodeports")
 #: The key of ``HostMappings`` in an outlook. The controller adds it.
 MAPPINGS = "mappings"
+#: The same for the fields of each ``PooledAddress``.
+POOLED_ADDRESSES = "pooled_addresses"
 
 
 class HostMappings(NamedTuple):
@@ -81,6 +84,7 @@ class JointResult(NamedTuple):
     #: Whether the run moves a rule within a built-in chain.
     moves_jump: bool = False
     link_answers: Sequence[LinkAnswer] = ()
+    pooled_addresses: Sequence[PooledAddress] = ()
 
     @classmethod
     def of(cls, result: Mapping[str, Any]) -> JointResult:
@@ -93,7 +97,8 @@ class JointResult(NamedTuple):
             node, addresses, elsewhere = result[MAPPINGS]
             mappings = HostMappings(node, frozenset(addresses), elsewhere)
         return cls(result.get("traffic"), outlook, paths, error_of(result), result.get(TRIABLE, 0), effects, mappings,
-                   bool(result.get("moves_jump")), [LinkAnswer(*fields) for fields in result.get(LINK_ANSWERS, ())])
+                   bool(result.get("moves_jump")), [LinkAnswer(*fields) for fields in result.get(LINK_ANSWERS, ())],
+                   [PooledAddress(*fields) for fields in result.get(POOLED_ADDRESSES, ())])
 
 
 class HostEvidence(NamedTuple):
@@ -125,6 +130,8 @@ class HostEvidence(NamedTuple):
     link_answers: Sequence[LinkAnswer] = ()
     #: The modules that were not compared, and that no run can write, because kube-proxy runs in another mode.
     unwritable: Sequence[str] = ()
+    #: Its floating IPs that a pod can get.
+    pooled_addresses: Sequence[PooledAddress] = ()
 
     @property
     def floating_ips(self) -> Collection[str]:
@@ -148,7 +155,7 @@ class HostEvidence(NamedTuple):
                    node_port_options, joint.paths, is_retired(modules),
                    [harm for module in modules for harm in module.harms],
                    effects=joint.effects, mappings=_mappings(modules, joint), edits=RunEdits.of(modules),
-                   link_answers=joint.link_answers,
+                   link_answers=joint.link_answers, pooled_addresses=joint.pooled_addresses,
                    unwritable=[module.name for module in modules if module.has_obstacle and not module.is_compared])
 
 

@@ -41,6 +41,12 @@ class RunEdits(NamedTuple):
     is_removal: bool = False
     #: The keys of the losses that tracked connections use; None if that is unknown.
     used: Collection[str] | None = ()
+    #: The floating IPs, pools and blocked ranges that change because their input does; None if that is unknown.
+    edited_entries: Collection[str] | None = None
+
+    def may_edit(self, entry: str) -> bool:
+        """Return False if the search has shown that only a repair changes an entry."""
+        return self.edited_entries is None or entry in self.edited_entries
 
     def is_used(self, key: str) -> bool:
         """Return whether connections may use a loss."""
@@ -60,6 +66,8 @@ class RunEdits(NamedTuple):
 def _with_search(edits: RunEdits, found: FoundCauses) -> RunEdits:
     rows = {key: [PatchCause(*cause) for part in parts for cause in part["causes"]]
             for key, parts in found.get("rows", {}).items()}
+    if "edited_entries" in found:
+        edits = edits._replace(edited_entries={entry for _module, entry in found["edited_entries"]})
     return edits._replace(rows=rows, of_all_rows=PatchCause(*found["of_all_rows"]) if "of_all_rows" in found else None)
 
 

@@ -20,6 +20,7 @@ from ....module_utils.expectations.results import NodePaths
 from ....module_utils.harms.accepted_names import accept_option, without_codes
 from ....module_utils.harms.gate import decide
 from ....module_utils.harms.harm import Harm, Risk, Ruling
+from ...common.expected.missing_names import MissingName, missing_names, with_missing_names
 from ...common.expected.outcomes import ExpectationResult, judge_expectations
 from . import detectors
 from .announcements import address_conflicts
@@ -92,31 +93,39 @@ class Verdict:
 
 def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remarks: Remarks | None = None,
           taken_over: Collection[str] = (), other_paths: Mapping[str, NodePaths] | None = None,
-          witnesses: Callable[[], Collection[Witness]] = tuple) -> Verdict:
+          witnesses: Callable[[], Collection[Witness]] = tuple, has_all_pods: bool = False) -> Verdict:
     """Return the verdict. ``failed``: the hosts without evidence. ``remarks``: those of a preview.
 
     ``taken_over`` and ``other_paths``: those of an earlier verdict about all hosts, if these are only some of them.
-    ``witnesses``: returns those of all hosts that the command has read.
+    ``witnesses``: returns those of all hosts that the command has read. ``has_all_pods``: see ``missing_names``.
     """
     floating_ips = fleet_floating_ips(hosts, failed)
     moved = frozenset([*taken_over, *(floating.address for floating in floating_ips if floating.is_taken_over)])
-    expectations = _expectations(hosts, other_paths or {}, moved)
+    expectations, unnamed = _expectations(hosts, other_paths or {}, moved, has_all_pods)
     causes = causes_by_host(hosts, witnesses, is_preview=remarks is not None)
     harms = [*(harm._replace(hosts=(host,)) for host, evidence in hosts.items()
                for harm in detectors.of_host(evidence, moved, causes[host])),
              *detectors.of_expectations(expectations), *address_conflicts(hosts),
              *(harm for floating in floating_ips for harm in detectors.of_floating_ip(floating, causes)),
-             *(harm for remark, its_hosts in (remarks or {}).items()
-               for harm in detectors.of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts)))]
+             *_of_remarks(remarks or {}, hosts)]
     harms = detectors.without_remapped(harms, floating_ips)
     missing = missing_effects(hosts, floating_ips)
-    decision = decide([*harms, *detectors.of_lost_effects(missing, harms, causes)],
-                      {host: evidence.gated for host, evidence in hosts.items()})
+    harms += [*detectors.of_lost_effects(missing, harms, causes), *detectors.of_pooled_addresses(hosts),
+              *detectors.of_missing_names(unnamed, expectations)]
+    decision = decide(harms, {host: evidence.gated for host, evidence in hosts.items()})
     return Verdict(decision.harms, floating_ips, moved, bool(failed), decision.exact_names, decision.unused,
                    decision.used_names, expectations, missing, {host: causes[host].deleted for host in hosts})
 
 
-def _expectations(hosts: Mapping[str, HostEvidence], other_paths: Mapping[str, NodePaths],
-                  moved: Collection[str]) -> list[ExpectationResult]:
-    paths = {host: evidence.paths for host, evidence in hosts.items() if evidence.paths}
-    return [result for result in judge_expectations({**other_paths, **paths}, moved) if result.host in hosts]
+def _of_remarks(remarks: Remarks, hosts: Collection[str]) -> list[Harm]:
+    return [harm for remark, its_hosts in remarks.items()
+            for harm in detectors.of_remark(remark, tuple(host for host in its_hosts or hosts if host in hosts))]
+
+
+def _expectations(hosts: Mapping[str, HostEvidence], other_paths: Mapping[str, NodePaths], moved: Collection[str],
+                  has_all_pods: bool) -> tuple[list[ExpectationResult], list[MissingName]]:
+    paths = {**other_paths, **{host: evidence.paths for host, evidence in hosts.items() if evidence.paths}}
+    missing = [name._replace(hosts=own) for name in missing_names(paths, has_all_pods and paths.keys() >= hosts.keys())
+               if (own := tuple(host for host in name.hosts if host in hosts))]
+    results = [result for result in judge_expectations(paths, moved) if result.host in hosts]
+    return with_missing_names(results, missing), missing

@@ -12,6 +12,9 @@ from typing import Any
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 
+from ....module_utils.cluster.known_pools import KnownPools
+from ....module_utils.cluster.lenient import mappings_among
+from ....module_utils.detectors.pooled_addresses import NODE_POOLS, NodePools
 from ....module_utils.expectations.results import ExpectationRequest, module_with_objects
 from ....module_utils.messages import printable
 from ....module_utils.netfilter.model import FAMILIES
@@ -90,6 +93,20 @@ class HostExport:
         elsewhere = mapped.elsewhere(node) if is_enabled else {}
         return [node, mapped.addresses(), {address: pod for address, pod in elsewhere.items()
                                            if family_of(address) in families}]
+
+    def pooled_addresses(self, sent: Mapping[str, _Options], mapped: MappedPods,
+                         outlook: Mapping[str, Any]) -> list[list[Any]]:
+        """Return the fields of each ``PooledAddress``. ``mapped``: the result of ``mapped_pods``."""
+        if NODE_POOLS not in outlook:
+            return []
+        of_node = NodePools(*outlook[NODE_POOLS])
+        addresses = of_node.last_mapped
+        if "floating_ip" in sent:
+            addresses = mapped.addresses() if sent["floating_ip"].get("state", "present") == "present" else []
+        if not addresses:
+            return []
+        inline = KnownPools.of(mappings_among(sent.get("calico_masq", {}).get("pools")))
+        return list(map(list, of_node.pooled(set(addresses), inline.joined(self._pods.known_pools))))
 
     def mapped_pods(self, sent: Mapping[str, _Options]) -> MappedPods:
         """Return the host's mappings with the pods of its export."""

@@ -34,7 +34,7 @@ from ...common.variables.settings import KUBE_PROXY, Options
 from ..journal.entries import enter
 from ..journal.records import RolledBackAlone
 from ..journal.written import note_addresses
-from ..judge.evidence import MAPPINGS
+from ..judge.evidence import MAPPINGS, POOLED_ADDRESSES
 from ..judge.floating_ips import places_by_objects
 from ..judge.node_traffic import node_traffic
 from ..pin.module_changes import with_options
@@ -183,7 +183,7 @@ class NodeModules:
         """Return what the node needs to trace the effects of entries; None without a module of Calico."""
         if all(module == KUBE_PROXY for module in modules):
             return None
-        return {"sysctls": self.export.sysctls()}
+        return {"sysctls": self.export.sysctls(), "state_dir": self.settings.state_dir}
 
     def expectation_request(self, sent: _Results) -> dict[str, Any] | None:
         """Return what the node needs to look up the expectations. ``sent``: the arguments of each module."""
@@ -240,7 +240,8 @@ class NodeModules:
         if "after" not in outlook:
             return outlook
         mapped = self.export.mapped_pods(self.sent)
-        outlook = {**outlook, MAPPINGS: self.export.mappings(self.sent, mapped)}
+        outlook = {**outlook, MAPPINGS: self.export.mappings(self.sent, mapped),
+                   POOLED_ADDRESSES: self.export.pooled_addresses(self.sent, mapped, outlook)}
         answers = [LinkAnswer(*fields) for fields in outlook.get(LINK_ANSWERS, ())]
         if any(answer.old_nodes for answer in answers):
             outlook[LINK_ANSWERS] = list(map(list, without_later_hosts(answers, self._later_batches())))

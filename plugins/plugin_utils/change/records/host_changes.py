@@ -72,5 +72,6 @@ class HostChanges(NamedTuple):
     def evidence(self) -> HostEvidence:
         """Return what a verdict needs of the record."""
         evidence = HostEvidence.of(self.modules, self.joint, self.shown)
+        gate = evidence.gate if self.modules else self.gate
         return evidence._replace(turn=self.turn, harms=[*evidence.harms, *self.harms],
-                                 gate=evidence.gate if self.modules else self.gate)
+                                 gate=gate._replace(is_review=self.gate.is_review))

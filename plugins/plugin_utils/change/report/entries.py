@@ -134,7 +134,7 @@ class Entry(NamedTuple):
         if self.kind == EntryKind.BROKEN:
             return "BREAK (accepted)" if self.is_accepted else "BREAK"
         if self.kind == EntryKind.UNMET:
-            return "UNMET"
+            return "UNMET (accepted)" if self.is_accepted else "UNMET"
         if self.is_loss:
             return "Loss (accepted)" if self.is_accepted else "Loss"
         return "Accepted" if self.is_accepted else ""

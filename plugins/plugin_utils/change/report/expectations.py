@@ -9,7 +9,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from ....module_utils.harms.harm import Ruling
 from ...common.expected.grades import Grade
+from ...common.expected.missing_names import MissingName
 from ...common.expected.outcomes import ExpectationResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.junit import FAILURE, SKIPPED, Case
@@ -98,12 +100,14 @@ def _without_host(text: str, has_all_hosts: bool) -> Entry:
 
 def _entries(results: _Results, verdict: Verdict) -> Iterator[Entry]:
     refused = {broken.text for harm in verdict.refused if (broken := harm.finding_of(ExpectationResult))}
+    accepted = {missing.text for harm in verdict.harms
+                if harm.ruling == Ruling.ACCEPTED and (missing := harm.finding_of(MissingName))}
     for kind in _STATES:
         if own := [result for result in results if _kind(result) == kind]:
             first, is_broken = own[0], kind == EntryKind.BROKEN
             yield Entry(kind, f"expectation {first.text}", _hosts(own), effects=_lines(own, is_broken),
                         is_loss=is_broken, names=[first.subject], subjects=[first.subject],
-                        is_accepted=is_broken and first.text not in refused)
+                        is_accepted=first.text not in refused if is_broken else first.text in accepted)
 
 
 def _kind(result: ExpectationResult) -> EntryKind | None:

@@ -160,9 +160,9 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     if fleet.wrong_cluster:
         fleet.hashes = {}
     fleet.groups = sort_groups(groups.values())
-    _add_verdict(fleet, evidence, remarks)
-    _add_summary(fleet, alone, evidence, remarks, moving_jumps)
     has_all_hosts = _has_read_all(fleet, has_all_hosts)
+    _add_verdict(fleet, evidence, remarks, has_all_hosts)
+    _add_summary(fleet, alone, evidence, remarks, moving_jumps)
     modules_by_host = {host: group.modules for host, group in alone.items()}
     fleet.entries += [*pod_service_entries(modules_by_host),
                       *missing_effect_entries(fleet.verdict, fleet.entries, has_all_hosts),
@@ -218,9 +218,12 @@ def _add_expectations(fleet: Fleet, has_all_hosts: bool) -> None:
     fleet.entries = sorted([*of_expectations, *fleet.entries], key=lambda entry: (not entry.is_loss, not entry.is_red))
 
 
-def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], remarks: Remarks | None) -> None:
+def _add_verdict(fleet: Fleet, evidence: Mapping[str, HostEvidence], remarks: Remarks | None,
+                 has_all_hosts: bool) -> None:
+    # The containers of a scenario have only some pods.
     verdict = fleet.verdict = judge(evidence, list(fleet.failed), remarks,
-                                    fleet.containers.moved_away if fleet.containers else (), witnesses=noted_witnesses)
+                                    fleet.containers.moved_away if fleet.containers else (), witnesses=noted_witnesses,
+                                    has_all_pods=has_all_hosts and not fleet.containers)
     fleet.losses = {host: keys for host in fleet.losses
                     if (keys := loss_keys(evidence[host].traffic, verdict.taken_over))}
     for host, keys in fleet.losses.items():

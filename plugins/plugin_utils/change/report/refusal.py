@@ -18,6 +18,7 @@ from ....module_utils.harms.cause import Cause
 from ....module_utils.harms.harm import Harm, HarmKind, Risk, Ruling
 from ....module_utils.messages import join_first, short_repr
 from ....module_utils.trace.compare.effects import LOSSES
+from ...common.expected.missing_names import MissingName
 from ...common.expected.outcomes import ExpectationResult
 from ...common.plan_value import STATISTIC
 from ...common.report.host_ranges import compact_hosts
@@ -70,6 +71,8 @@ def refusal(verdict: Verdict, texts: str) -> str:
     """Return the sentence that begins the message of a refusal. ``texts``: what is refused."""
     if all(harm.kind == HarmKind.EXPECTATION for harm in verdict.refused):
         return f"broken expectations are refused: {texts}"
+    if all(harm.kind == HarmKind.MISSING_NAME for harm in verdict.refused):
+        return f"expectations that protect nothing are refused: {texts}"
     if any(harm.risk == Risk.LOSS for harm in verdict.refused):
         return f"losses are refused: {texts}"
     if any(LOSSES in harm.refused_by for harm in verdict.refused):
@@ -100,6 +103,8 @@ def harm_texts(harms: Iterable[Harm]) -> Iterator[str]:
             yield f"{remark.key.title}: {remark.text}{unknown}"
         elif broken := harm.finding_of(ExpectationResult):
             yield ": ".join(filter(None, [f"expectation {broken.text}", broken.label, broken.reason]))
+        elif missing := harm.finding_of(MissingName):
+            yield f"expectation {missing.text}: {missing.reason}"
         elif not harm.reason:
             yield from (change.text for change in harm.connections)
         elif harm.subject and not harm.connections:

@@ -142,6 +142,11 @@ class HostEntry:
         return not (context.CLIARGS.get("check") and ReviewStore.read().saves(Path(plan).expanduser().resolve()))
 
     @property
+    def _is_review(self) -> bool:
+        """In a real command, the check of a first play is the beginning of a write."""
+        return self.is_check and (bool(context.CLIARGS.get("check")) or not self.request.is_first_play)
+
+    @property
     def makes_plan(self) -> bool:
         """Whether the use saves a review. A pinned run must not replace its own plan."""
         return self.is_check and self.has_rules and not self.is_pinned
@@ -228,7 +233,7 @@ class HostEntry:
         snapshot = self._snapshot(window, self._record.review) if reads_source else {}
         variables = self._with_snapshot(snapshot)
         self._check(variables)
-        gate = gate_of(variables)
+        gate = gate_of(variables)._replace(is_review=self._is_review)
         steps = read_steps(self._task, variables, self.parts, self.request, gate, snapshot, self.modules)
         cover_stored(steps, self._stored)
         if reads_source:

@@ -9,10 +9,11 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import EFFECTS, NodeEffects
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import BY_CAUSE, Gate
-from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, egress_nat, floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.entries import terminal_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import judge_fleet
 from support.drivers.planning import ForkedModules, changes_of
+from support.fakes.kubelet import shown_name
 from support.networks.cni_node import ADDRESSES
 from support.networks.own_addresses import SOURCES, address_of, own_addresses
 
@@ -44,6 +45,11 @@ class Reviews:
 
     def write(self, **lists):
         return self._modules(lists).results(check=False)
+
+    def task(self, module, **options):
+        """Return the result of a user's task with the default refusal."""
+        return self.site.node.module(module=module, families=["ipv4"], state_dir=str(self._folder / "state"),
+                                     default_refusal={}, check=True, **options)
 
     def plan(self, **lists):
         return self._modules(lists).plan()
@@ -104,6 +110,58 @@ def test_an_edit_that_takes_connections_from_another_entry_is_refused(reviews):
     assert not losers({**ONE, "address": SOURCE}, PARTNER)
     reviews.write(entries=[ONE, PARTNER])
     assert losers(PARTNER, ONE) == {f"billing/one (to {V4.outside})"}
+
+
+def test_any_edit_that_leaves_an_egress_entry_without_effect_is_refused(reviews):
+    lists, name = {"entries": [ONE], "mappings": [MAPPING]}, f"billing/one (to {V4.outside})"
+    reviews.write(**lists)
+    hidden = {**lists, "mappings": [{**MAPPING, "announce": True, "outgoing": True}]}
+    text, refused = summary(reviews.plan(**hidden))
+    assert refused == {name} and "without effect after this run" in text and "takes its connections" in text
+    reviews.write(**hidden)
+    assert not summary(reviews.plan(**{**hidden, "entries": [ONE, KEEP]}))[1]
+    plan = reviews.plan(entries=[{**ONE, "to": ["10.244.2.5"]}])
+    assert "all its destinations count as inside the cluster" in effects(plan).values()
+
+
+def test_the_pods_of_a_node_decide_whether_one_on_a_bridge_is_gone(reviews):
+    def place():
+        plan = reviews.plan(mappings=[], entries=[])
+        return plan.outlook["pods"][MAPPING["internal"]], summary(plan)[1]
+
+    pods = reviews.site.network.cni.pods
+    with shown_name(pods["two"].network, "billing/two", [address_of("billing/two")]):
+        with shown_name(pods["one"].network, "billing/one", [MAPPING["internal"]]):
+            reviews.write(mappings=[MAPPING], entries=[ONE])
+            assert place() == ("here", {V4.floating_ip, f"billing/one (to {V4.outside})"})
+        reviews.site.network.cni.remove_pod("one")
+        assert place() == ("absent", set())
+
+
+def test_an_edit_must_not_put_a_floating_ip_into_a_pool_that_gives_addresses(reviews):
+    pooled = {**MAPPING, "external": "10.245.0.9"}
+
+    def refused(*pools, mappings=(pooled,)):
+        return summary(reviews.plan(pools=[*POOLS, *pools], mappings=list(mappings)))[1]
+
+    pool = {"cidr": "10.245.0.0/16", "masquerade": True}
+    reviews.write(pools=POOLS)
+    assert refused(mappings=[{**MAPPING, "external": "10.244.9.9"}]) == {"10.244.9.9"}
+    assert "10.244.9.9" in reviews.task(floating_ip, mappings=[{**MAPPING, "external": "10.244.9.9"}])["msg"]
+    reviews.write(mappings=[pooled])
+    plan = reviews.plan(pools=[*POOLS, pool])
+    text, subjects = summary(plan)
+    assert subjects == {"10.245.0.9"} and "a pod can get 10.245.0.9 from 10.245.0.0/16" in text
+    assert not judged(plan, *judged(plan).verdict.exact_names).verdict.refused
+    assert "10.245.0.9" in reviews.task(calico_masq, pools=[*POOLS, pool])["msg"]
+    assert not refused({**pool, "masquerade": False})
+    assert not refused({"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": "off"},
+                        "spec": {"cidr": pool["cidr"], "natOutgoing": True, "disabled": True}})
+    # Neither another edit nor a repair is refused for what the node has already.
+    reviews.write(pools=[*POOLS, pool])
+    assert not refused(pool, mappings=[pooled, {**MAPPING, "internal": address_of("billing/two")}])
+    reviews.site.node.exec("sh", "-c", "iptables -t nat -F cali-fip-dnat; ipset flush")
+    assert not refused(pool)
 
 
 def test_a_new_pod_of_an_earlier_entry_takes_nothing_from_a_later_one(reviews):

@@ -185,14 +185,15 @@ def test_a_play_refuses_without_the_gate_and_a_pin_covers_the_list(tmp_path, way
         for number, host in enumerate(site.fleet.nodes.values(), 1):
             connect(host, number)
         site.set(**lists)
-        assert "3 expectations: 2 met, 1 not met before or after this run" in site.review().ok().flat
+        site.review().failed("3 expectations: 2 met, 1 not met before or after this run",
+                             "Expectations that protect nothing are refused: expectation pods to outside via typo")
         site.export(pod=25)
         site.set(narrow, **lists)
         assert site.is_refused("expectation outside to shop/web via nodes")
         site.review().failed("BREAK ! expectation outside to shop/web via nodes node2", "IPv4 node port 30080/tcp")
         [junit] = (tmp_path / "reports").glob("*.xml")
         assert {case.get("name") for case in ElementTree.parse(junit).findall(".//testcase[failure]")} == {
-            "node2", "expectation outside to shop/web via nodes", "expectation pods to outside via typo"}
+            "node1", "node2", "expectation outside to shop/web via nodes", "expectation pods to outside via typo"}
         assert site.is_refused("node_expect no longer has", nodenet_plan=site.plan, node_expect__edge=[])
         site.write(*site.printed_option(), nodenet_plan=site.plan).ok()
         assert site.hosts_with("-d 203.0.113.12") == ["node2"]

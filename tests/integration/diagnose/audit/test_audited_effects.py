@@ -128,3 +128,18 @@ def test_another_node_can_stop_its_pods_or_take_the_address(nodes):
     assert "node2" in alarms(nodes.audit())["node1", "floating-ip-taken"].evidence
     nodes.first.node.ip("address", "add", f"{FLOATING}/32", "dev", "eth0")
     assert nodes.audit().counts["ok"] == 2
+
+
+def test_a_floating_ip_in_a_pool_is_named_and_broken_once_a_pod_has_it(nodes):
+    def findings():
+        return [(finding.code, finding.severity, *finding.subject)
+                for finding in nodes.audit().hosts["node2"].findings
+                if finding.code.startswith(("floating-ip-in-pool", "floating-ip-of-a-pod", "check-failed"))]
+
+    pooled = OWN.ranges.address(50)
+    site = nodes.add("node2", floating_ip, mappings=[{**MAPPINGS["mappings"][0], "external": pooled}])
+    assert findings() == []
+    site.node.module(module=calico_masq, pools=[{"cidr": OWN.pool, "masquerade": True}], families=["ipv4"])
+    assert findings() == [("floating-ip-in-pool", "warning", pooled)]
+    site.add_pod("late", 50)
+    assert findings() == [("floating-ip-of-a-pod", "broken", pooled)]

@@ -104,6 +104,14 @@ def test_expectations_name_pods_without_an_export(site, tmp_path):
     fleet.run("site.yml").ok()
     wrong = [{**ENTRIES["node_egress"][0], "from": "billing/report-*"}]
     fleet.run("site.yml", "--check", node_egress=wrong).failed("expectation billing/invoice-*")
+    # The look also plans the last list, which must not replace the new one in the comparison.
+    first = {"from": "billing/invoice-a", "to": [ROUTER], "address": "keep"}
+    fleet.run("site.yml", "--check", node_egress=[first, *ENTRIES["node_egress"]],
+              node_expect=[]).failed("Losses are refused: egress entry billing/invoice-*")
+    typo = {"node_expect": [{"from": "mail/smpt-0", "to": f"{ROUTER}:{PORT}"}]}
+    fleet.run("site.yml", "--check", **typo).failed("protect nothing", "no node has a pod mail/smpt-0")
+    assert "UNMET" in fleet.run("site.yml", calico_nat_floating_ip_mappings=[{**MAPPING, "ports": [PORT]}],
+                                nodenet_accept=[FLOATING_IP], **typo).ok().flat
 
 
 def test_the_audit_reports_a_killed_service_and_a_run_starts_it_again(site, tmp_path):
