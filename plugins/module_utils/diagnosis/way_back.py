@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ..announcements.state import ANNOUNCEMENTS
+from ..netfilter.nftables.own_table import TABLE, announced_in
 from ..trace.evaluate.connection import Exchange
 from ..trace.evaluate.later_packets import LaterPackets
 from ..trace.evaluate.path import End, NodePath
@@ -56,6 +58,8 @@ def unreturned_replies(view: NodeView, request: Branch) -> Cause | None:
     if not request.new_source or request.route is None:
         return None
     address = view.rules.address_text(source[0])
+    if _is_announced(view, address):
+        return replies_to_peer(view, request)
     if not intersect(source, view.rules.local):
         place = "is not an address of the node"
     elif _is_known_outside(view, request):
@@ -65,6 +69,14 @@ def unreturned_replies(view: NodeView, request: Branch) -> Cause | None:
     return replies_to_peer(view, request) or Cause(
         UNCERTAIN, f"replies go to {address}, which {place}, and may not come back", masquerading_step(request),
         "because of", Status.UNKNOWN, in_reply=True, fix=_OWN_ADDRESS)
+
+
+def _is_announced(view: NodeView, address: str) -> bool:
+    """Return whether the node answers ARP or neighbour discovery for an address. Saved files have only its rules."""
+    node = view.state
+    if node.has(ANNOUNCEMENTS):
+        return any(entry.address == address and entry.is_complete for entry in node.read(ANNOUNCEMENTS))
+    return TABLE in node.table_names() and address in announced_in(node.own_table(view.family))
 
 
 def _is_known_outside(view: NodeView, request: Branch) -> bool:

@@ -124,6 +124,18 @@ def test_a_restricted_floating_ip_must_not_be_open(site):
     assert site.alarms().keys() & {"changed", "left-over"}
 
 
+def test_the_replies_to_an_address_are_doubted_only_if_nobody_announces_it(site):
+    def doubts():
+        return [finding["evidence"] for finding in site.findings(*ALL, entries=entries)
+                if "may not come back" in finding["evidence"]]
+
+    entries = [{"from": "billing/*", "address": "192.0.2.52", "announce": True}]
+    site._run(egress_nat, entries=entries)
+    assert doubts() == []
+    site.node.ip("neigh", "del", "proxy", "192.0.2.52", "dev", "eth0")
+    assert doubts()
+
+
 @pytest.mark.slow
 def test_a_node_that_has_lost_the_address_is_broken(site):
     site.node.ip("addr", "del", f"{OWN}/24", "dev", "eth0")
