@@ -9,7 +9,6 @@ its result. The traces leave out the chains of Services, and floating IPs that n
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -21,23 +20,22 @@ from ...netfilter.errors import NetfilterError
 from ...netfilter.nftables.ingress_rules import rules_in
 from ...node_state.parts.network import NETWORK
 from ...node_state.state import NodeState
-from ...reconcile.family_rules import ASSUMED_LINK, DISPATCH_CHAINS
 from ...trace.compare.chosen_sources import SourceChoices
 from ...trace.compare.traffic import RulesChange
 from ...trace.evaluate.connection import with_doubt
 from ...trace.evaluate.rule_set import RuleSet
-from ...trace.model.ranges import ANY, Ranges, intersect, subtract, union
+from ...trace.model.ranges import ANY, intersect, union
 from ...trace.model.rules import SNAT
-from ...trace.model.values import network_ranges
 from . import reasons
 from .exceptions import without_single_cases
 from .filter import traced_entries
 from .floating_ips import floating_ip_effects
-from .intended import Aim, CalicoEntries, ClientKind, IntendedConnection, intended_connections, unmapped
+from .intended import Aim, CalicoEntries, IntendedConnection, intended_connections
 from .joint_traces import JointTraces
 from .outcomes import GradedWay, WayGrade, certain_misses
+from .pod_stops import is_of_assumed_pod, pod_stops
 from .programs import author_of, is_of_policy
-from .records import EffectKind, EffectState, EntryEffect, NodeAddresses, NodeEffects, PodStop
+from .records import EffectKind, EffectState, EntryEffect, NodeAddresses, NodeEffects
 from .replies import Replies, link_addresses
 from .sources import kind_of, traced_choices
 from .traced_node import TracedNode
@@ -105,10 +103,10 @@ def _of_family(node: NodeState, change: RulesChange, sysctls: Sequence[str],
         if choices.all and only_kind in (None, *_WITH_SOURCES):
             of_sources = _of_sources(traced, choices, after, replies, SourceChoices(change.before))
             effects = _with_sources(effects, _with_lost_sources(list(of_sources), node, change))
-        stops = [] if only_kind else list(_pod_stops(traced, after))
+        stops = [] if only_kind else pod_stops(traced, after.entries, after.traces)
         gaps = [*traced.rules.gaps, *_hidden_dataplanes(node)]
         return NodeEffects([_with_gaps(effect, gaps) for effect in effects],
-                           stops if before is after else list(_pod_stops(traced, before)), stops,
+                           stops if before is after else pod_stops(traced, before.entries, before.traces), stops,
                            NodeAddresses([*replies.used, *replies.without_source()]))
     except NetfilterError as error:
         return _unknown(entries, choices, change.after.family, one_line(error))
@@ -247,8 +245,7 @@ def _why_without_effect(ways: list[GradedWay], rules: RuleSet) -> str:
 
 
 def _of_stopped_pods(effect: EntryEffect, ways: Sequence[GradedWay], entries: CalicoEntries) -> EntryEffect:
-    of_pods = [way for way in ways
-               if way.connection.link != ASSUMED_LINK or DISPATCH_CHAINS not in way.exchange.deciding_step.chain]
+    of_pods = [way for way in ways if not is_of_assumed_pod(way)]
     if not of_pods:
         return effect._replace(reason="the node has no pod in it, so Felix has no rules for one", is_unused=True)
     faults = [way for way in of_pods if not is_of_policy(way.exchange.deciding_step)]
@@ -299,22 +296,3 @@ def _other_author(ways: Sequence[GradedWay]) -> str:
     is_complete = not any(way.grade in (WayGrade.MISS, WayGrade.UNKNOWN) and intersect(way.packets.source, pods)
                           for way in ways)
     return author.name if is_complete and author.name != "Calico" else ""
-
-
-def _pod_stops(traced: TracedNode, side: _Side) -> Iterator[PodStop]:
-    hosts = unmapped(side.entries, union(traced.links.to_hosts.values()))
-    pools = union(map(network_ranges, side.entries.pools))
-    clients = list(traced.links.pods_in(pools)) or list(traced.links.pods_in(ANY))
-    stopped: dict[str, set[Ranges]] = defaultdict(set)
-    reached: set[Ranges] = set()
-    with suppress(NetfilterError):
-        for way in side.ways(IntendedConnection(EffectKind.POOL, "", Aim.ENDS, ClientKind.PODS, link, pods, hosts)
-                             for link, pods in clients if hosts):
-            if way.grade == WayGrade.HIT and (step := way.exchange.deciding_step).table and not is_of_policy(step):
-                stopped[reasons.of_stop(way.exchange, side.entries)].add(way.packets.destination)
-            else:
-                reached.add(way.packets.destination)
-        passing = union(reached)
-        for reason, parts in stopped.items():
-            if destinations := subtract(union(parts), passing):
-                yield PodStop(side.rules.family, destinations, reason)

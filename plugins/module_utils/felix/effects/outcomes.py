@@ -134,7 +134,7 @@ def grade(node: TracedNode, connection: IntendedConnection, exchange: Exchange) 
         # Untracked packets pass all NAT chains, so they never get to the pod.
         is_passed_on = leaves_node(node, exchange) and not branch.original
         return WayGrade.MISS if exchange.works and not is_passed_on else WayGrade.HIT
-    if _is_of_tunnel(branch) and not (connection.aim == Aim.REACHES_POD and connection.open_ports):
+    if is_of_tunnel(branch) and not (connection.aim == Aim.REACHES_POD and connection.open_ports):
         return WayGrade.ASIDE
     if connection.aim == Aim.REACHES_POD:
         return _grade_at_pod(node, connection, exchange)
@@ -154,7 +154,7 @@ def _grade_towards_hosts(node: TracedNode, connection: IntendedConnection, excha
     return WayGrade.HIT if is_hit else WayGrade.MISS
 
 
-def _is_of_tunnel(branch: Branch) -> bool:
+def is_of_tunnel(branch: Branch) -> bool:
     """Return whether a CNI keeps the packets from being tracked, because they have the port of its tunnel."""
     packets = branch.packets
     return not branch.is_tracked and packets.protocol == _UDP and only(packets.destination_port) in _TUNNEL_PORTS

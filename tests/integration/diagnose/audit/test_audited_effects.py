@@ -123,6 +123,14 @@ def test_another_node_can_stop_its_pods_or_take_the_address(nodes):
     [(key, finding)] = alarms(report).items()
     assert key == ("node2", "without-effect") and finding.subject == (FLOATING,) and report.counts["ok"] == 2
     assert "the blocked range 203.0.113.0/24" in finding.evidence
+    # Felix's rule against VXLAN, a port that is not tracked, and a policy that lets only one port pass.
+    for command in ("iptables -N cali-fw-pod; iptables -I FORWARD -j cali-fw-pod; "
+                    "iptables -A cali-fw-pod -p udp -m multiport --dports 4789 -j DROP",
+                    "iptables -t raw -A PREROUTING -p udp --dport 8472 -j NOTRACK",
+                    "iptables -A cali-fw-pod -p tcp --dport 443 -j RETURN; iptables -A cali-fw-pod -j DROP"):
+        other.node.exec("sh", "-ec", command)
+        assert alarms(nodes.audit())[key] == finding
+    other.node.iptables("-D", "FORWARD", "-j", "cali-fw-pod")
 
     other.node.ip("address", "add", f"{FLOATING}/32", "dev", "eth0")
     assert "node2" in alarms(nodes.audit())["node1", "floating-ip-taken"].evidence
