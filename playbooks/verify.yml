@@ -5,8 +5,8 @@
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.verify
 #
-# An audit needs no variables if the inventory uses the plugin metal.nodenet.cluster. The source of the cluster,
-# nodenet_hosts, nodenet_dir, nodenet_select and nodenet_node_timeout are as in plan.yml. Other variables:
+# An audit needs no variables. Rules that none describes are compared with what the node has stored. The source of the
+# cluster, nodenet_hosts, nodenet_dir, nodenet_select and nodenet_node_timeout are as in plan.yml. Other variables:
 #
 #   the table in docs/variable-index.md
 #
@@ -30,16 +30,19 @@
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
     - name: Audit the node
-      block:
-        - name: Compare the node with the cluster
-          metal.nodenet.node_audit:
-            snapshot: "{{ fleet_snapshot }}"
-            saves: "{{ query('nodenet_variable', 'nodenet_saves')[0] or omit }}"
-            connect: "{{ nodenet_connect is defined and query('nodenet_variable', 'nodenet_connect')[0] }}"
-            tolerance: "{{ query('nodenet_variable', 'nodenet_recheck_delay')[0] }}"
-      rescue:
-        - name: Save the error
-          ansible.builtin.import_tasks: tasks/save_error.yml
+      ansible.builtin.import_tasks: tasks/audit_node.yml
+
+    - name: Look for the pods of floating IPs
+      nodenet_second_look:
+        snapshot: "{{ fleet_snapshot }}"
+      run_once: true
+      register: fleet_look
+
+    # With run_once, Ansible skips the task once, and not for each host.
+    - name: Audit the node again if a pod is missing, or on two nodes
+      ansible.builtin.include_tasks: tasks/audit_node.yml
+      run_once: "{{ not fleet_look.hosts }}"
+      when: inventory_hostname in fleet_look.hosts
 
     - name: Choose real connections
       nodenet_plan_connections:

@@ -18,7 +18,6 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
 from ..module_utils.audit.audit import ModuleAudit
-from ..module_utils.audit.unused import UNUSED_NOT_COMPARED
 from ..module_utils.cluster.file import read_file
 from ..module_utils.cluster.workloads import Workloads
 from ..module_utils.commands.node_audit import (
@@ -27,6 +26,7 @@ from ..module_utils.commands.node_audit import (
     AuditResponse,
     audit_node,
     decompress,
+    nothing_stored,
     pack,
     unpack,
 )
@@ -38,6 +38,7 @@ from ..module_utils.messages import printable, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
 from ..module_utils.reconcile.result import SUMMARY, RunResult
 from ..module_utils.runs.arguments import ARGUMENTS
+from ..module_utils.state_dir import DEFAULT_PATH
 from ..modules.node_audit import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments, given_options
 from ..plugin_utils.common.bundles.saves import find_node
@@ -66,7 +67,8 @@ from ..plugin_utils.diagnose.audit.collected import Collected, read_collected, s
 from ..plugin_utils.diagnose.audit.expectations import add_trials, expectation_order
 from ..plugin_utils.diagnose.audit.labels import audit_with_labels
 from ..plugin_utils.diagnose.audit.recent import read_recent
-from ..plugin_utils.diagnose.audit.scope import AuditScope, check_other_hosts
+from ..plugin_utils.diagnose.audit.scope import AuditScope
+from ..plugin_utils.diagnose.audit.second_look import note_look
 from ..plugin_utils.diagnose.pod_access.connection import use_pod
 from ..plugin_utils.diagnose.workloads.export_time import export_time
 from ..plugin_utils.diagnose.workloads.store import stored_time, workloads_of_node
@@ -113,19 +115,19 @@ class ActionModule(ActionBase):
             raise ValueError(f"tolerance: {arguments['tolerance']} is negative. Use a number of seconds")
         scope = AuditScope.of(self._variables, arguments["snapshot"]) if given is None else AuditScope()
         of_roles = scope.options
-        if given is None and not of_roles:
-            check_other_hosts(self._variables)
-            unused = RunResult(not_compared=UNUSED_NOT_COMPARED.message("no module has input on this host"))
-            return _task_result({KUBE_PROXY: ModuleAudit(KUBE_PROXY, unused).to_json()}, ())
+        if not (given or of_roles or scope.stored):
+            raise ValueError("there is nothing to compare, because all modules are switched off")
         options = self._options(
             arguments, {name: of_role.values for name, of_role in of_roles.items()} if given is None else given, host)
-        request = AuditRequest({}, {}, scope.by_default)
+        request = AuditRequest({}, {}, scope.by_default, stored=scope.stored,
+                               state_dir=str(self._variables.get("node_state_dir") or DEFAULT_PATH))
         results = self._results(request, options, arguments, host)
+        note_look(host, results)
         for name, of_role in of_roles.items():
             if results.get(name, {}).get("findings"):
                 results[name] = rewrite_messages(results[name], of_role.name_variables)
         return _task_result(results, [*map(SUSPICIOUS_INPUT.finding, arguments["snapshot"].get("notes") or ()),
-                                      *scope.left_out])
+                                      *scope.notes(results)])
 
     def _results(self, request: AuditRequest, options: dict[str, dict[str, Any]], arguments: dict[str, Any],
                  host: str) -> dict[str, dict[str, Any]]:
@@ -143,15 +145,13 @@ class ActionModule(ActionBase):
         if sources.get(KUBE_PROXY) and not arguments["saves"]:
             exported_at = self._export_time(options[KUBE_PROXY]["cluster"], arguments["snapshot"])
             request = request._replace(exported_at=exported_at)
-        if request.modules:
+        if request.modules or (request.stored and not options):
             export = next(filter(None, sources.values()), None)
             request = request._replace(expectations=expectation_order(self, self._variables, request.modules, export))
             results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
         if folder and KUBE_PROXY in results:
             _note_other_node(results[KUBE_PROXY], request, folder)
-        for name, source in sources.items():
-            if source and results[name].get("traffic"):
-                name_endpoints(results[name]["traffic"], source.pod_names)
+        _name_endpoints(results, sources)
         return results
 
     def _export_time(self, cluster: Any, snapshot: dict[str, Any]) -> float:
@@ -193,8 +193,6 @@ class ActionModule(ActionBase):
     def _options(self, arguments: dict[str, Any], given: dict[str, Any], host: str) -> dict[str, dict[str, Any]]:
         """Return the options of each module that is compared."""
         snapshot = arguments["snapshot"]
-        if not given:
-            raise ValueError("there is nothing to compare, because all modules are switched off")
         options = {}
         for name, values in given.items():
             if name not in ARGUMENTS or not isinstance(values or {}, dict):
@@ -256,6 +254,12 @@ def _task_result(results: dict[str, dict[str, Any]], notes: Sequence[Finding]) -
             "findings": list(findings.values()), "modules": json.loads(json.dumps(results))}
 
 
+def _name_endpoints(results: dict[str, dict[str, Any]], sources: dict[str, ReducedFile | None]) -> None:
+    for name, source in sources.items():
+        if source and results[name].get("traffic"):
+            name_endpoints(results[name]["traffic"], source.pod_names)
+
+
 def _note_other_node(result: dict[str, Any], request: AuditRequest, folder: str) -> None:
     """Add a note if the node has turned out to be another one than that whose pods it got."""
     node = result.get(SUMMARY, {}).get(NODE)
@@ -272,14 +276,16 @@ def _keep(host: str, request: AuditRequest, snapshot: str) -> None:
     if collected.changes:
         collected.services = once_per_run("services digest", [snapshot],
                                           lambda _name: services_digest(load_items(snapshot)))
-    keep_node(host, next(iter(request.modules.values()))["node_name"] or host, collected)
+    keep_node(host, next(iter(request.modules.values()), {}).get("node_name") or host, collected)
 
 
 def _audit_saved(request: AuditRequest) -> dict[str, Any]:
+    if not request.modules:
+        return {KUBE_PROXY: nothing_stored().to_json()}
     saved = {one["saves"]: find_node(*os.path.split(one["saves"])) for one in request.modules.values()}
     for file in filter(None, (one.collected for one in saved.values())):
         # It has everything, so the modules treat it like the node.
         modules = {name: {**params, "saves": None} for name, params in request.modules.items()}
-        audits = read_collected(file).audit(request._replace(modules=modules).comparisons(), request.expectations)
+        audits = read_collected(file).audit(request._replace(modules=modules))
         return {audited.module: audited.to_json() for audited in audits}
-    return audit_node(request, lambda path: saved_state(saved[path]))["modules"]
+    return audit_node(request._replace(stored=()), lambda path: saved_state(saved[path]))["modules"]

@@ -37,6 +37,8 @@ options:
         V(floating_ip), V(service_loop_block), V(calico_host_ips), V(egress_nat) and V(ingress_filter).
       - By default, modules and options come from the variables of the role C(metal.nodenet.node). Without the variable
         C(node_calico_nat), Calico's rules are compared if their list is set, or if O(snapshot) has Calico.
+      - A module that these variables neither describe nor switch off is compared with the node's last-applied
+        configuration.
     type: dict
   saves:
     description:

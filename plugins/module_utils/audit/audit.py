@@ -37,6 +37,7 @@ from .entry_effects import effect_findings
 from .incomplete import audit_incomplete
 from .kept_proxy import PROXY
 from .link_answers import answer_findings
+from .mapping_pods import add_mapped_pods
 from .old_export import judge_export
 from .pooled_addresses import pool_findings
 from .uncompared import uncompared_parts
@@ -184,6 +185,7 @@ def _with_effects(audited: ModuleAudit, comparison: Comparison, audits: Sequence
     compared = next((other.result for other in audits if other.module == "floating_ip"), None)
     findings = effect_findings(node, audited.diagnosis, compared, summary)
     findings += [*answer_findings(node, comparisons, summary), *pool_findings(node, comparisons)]
+    add_mapped_pods(node, comparisons, summary)
     if summary and NODE not in summary:
         summary[NODE] = own_node_name(node, params, comparison.objects or ())
     return audited._replace(of_entries=findings, summary=summary)

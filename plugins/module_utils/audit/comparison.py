@@ -79,6 +79,8 @@ class Comparison(NamedTuple):
     with_traffic: bool = True
     #: When the objects were exported, by the clock of the node; 0 if they are from the API, or if that is unknown.
     exported_at: float = 0
+    #: The objects are those of the last write. They describe its rules, but not the present cluster.
+    has_stored_objects: bool = False
 
     def compare(self, node: NodeState, changing: Mapping[str, States] | None = None) -> Compared:
         """Compare the node. ``changing``: the states of the services that ``objects`` lacks. An error is a result."""

@@ -44,6 +44,8 @@ def diagnose_node(comparison: Comparison, node: NodeState, compared: Compared, c
 
 def _without_services(comparison: Comparison, node: NodeState, changing: Collection[str],
                       summary: Summary | None) -> list[Finding]:
+    if comparison.has_stored_objects:
+        return []
     given, objects = comparison.params, comparison.objects or ()
     name = own_node_name(node, given, objects)
     params = ProxyParams.from_some({"node_name": name, "families": given.families, "saves": given.saves,

@@ -39,7 +39,8 @@ ONLY_ROUTED = Code(
     "If hosts of that subnet must reach it directly, set announce: true in its mapping")
 CONTESTED = Code(
     "floating-ip-contested", BROKEN, "the node announces an address, and another machine answers for it as well",
-    "Take the address from the machine with that MAC. If it is the old node of the pod, review and write there")
+    "Take the address from the machine with that MAC. If it is the old node of the pod, end the pod there, or review "
+    "and write there if the pod is gone")
 #: In a larger cluster, about this many nodes ask for the addresses of the others. Each question is a broadcast.
 _ASKING_NODES = 20
 

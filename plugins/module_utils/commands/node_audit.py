@@ -8,9 +8,10 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, TypedDict
 
+from ..agent.audited_configurations import StoredComparisons, with_stored
 from ..agent.commit_confirm import runs
 from ..agent.earlier_runs import read_earlier_runs
 from ..agent.follow.health import read_follower, read_pods_of_entries
@@ -23,6 +24,8 @@ from ..audit.comparison import Comparison
 from ..audit.expected.records import TRIED, ExpectationOrder
 from ..audit.moved_pods import PODS_NOT_FOLLOWED
 from ..audit.old_export import on_own_clock
+from ..audit.stored import NOTHING_STORED
+from ..audit.uncompared import uncompared_parts
 from ..cluster.file import parse_items
 from ..cluster.input import with_inline_services
 from ..cluster.workloads import WORKLOADS
@@ -31,8 +34,9 @@ from ..diagnosis.networks.all_cnis import AGENTS
 from ..diagnosis.pod_network.agents import DAEMON_CONNECTIONS
 from ..felix.detect.health import FELIX_HEALTH
 from ..felix.detect.sources import LOCAL_SOURCES
-from ..finding import NOTE, Code
+from ..finding import NOTE, Code, Finding
 from ..kube_proxy.detect.running import PROXY_ANSWERS
+from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import node_path
 from ..netfilter.nftables.own_table import PREFIXES
@@ -44,6 +48,7 @@ from ..node_state.parts.follower import FOLLOWER, POD_FOLLOWER
 from ..node_state.parts.health_checks import ask_health_checks
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
+from ..reconcile.result import RunResult
 from ..runs.privileges import lacks_net_admin
 from ..state_dir import DEFAULT_PATH, StateDir
 
@@ -91,9 +96,15 @@ class AuditRequest(NamedTuple):
     sent_at: float = 0
     #: None if no host of the play has ``node_expect``.
     expectations: ExpectationOrder | None = None
+    #: The modules that no variable describes. Their last-applied configurations in ``state_dir`` count.
+    stored: Sequence[str] = ()
+
+    def comparisons_on(self, node: NodeState) -> StoredComparisons:
+        """Return what to compare, with what the node has stored. Raises ``ClusterFileError``."""
+        return with_stored(self.comparisons(), self.stored, node, self.state_dir)
 
     def comparisons(self) -> list[Comparison]:
-        """Return what to compare. Raises ``ClusterFileError``."""
+        """Return what the controller asks to compare. Raises ``ClusterFileError``."""
         exported_at = self.exported_at and on_own_clock(self.exported_at, self.sent_at)
         objects = {sha256: parse_items(sha256, data, trusted=True) for sha256, data in self.clusters.items()}
 
@@ -133,19 +144,18 @@ class AuditResponse(TypedDict):
 def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | None = None) -> AuditResponse:
     """Audit this node, the states in the request, or the files that the option ``saves`` of a module names."""
     kernel = KernelState(read_only=True)
-    by_source: dict[str, list[Comparison]] = {}
-    for comparison in request.comparisons():
-        name, params = comparison.module.name, comparison.params
-        by_source.setdefault(params.saves or "", []).append(comparison)
-        if not params.saves and not request.states:
-            earlier = read_earlier_runs(StateDir(node_path(request.modules[name]["state_dir"])), name)
-            kernel.facts[earlier_runs_fact(name)] = earlier.to_fact()
-    _add_requested_parts(kernel, request)
+    own_states: list[NodeState] = [CapturedState(decompress(state)) for state in request.states] or [kernel]
+    compared = request.comparisons_on(own_states[-1])
+    by_source = _by_source(compared.comparisons)
+    live = [] if request.states else by_source.get("", [])
+    _add_requested_parts(kernel, request, live)
     changes = Changes(request.snapshot, request.entries(), request.problem)
     audits: list[ModuleAudit] = []
-    notes = _own_rollbacks(request)
+    notes = [*_own_rollbacks(live), *(note.to_json() for note in compared.notes)]
+    if request.stored and not (by_source or compared.unknown):
+        audits.append(nothing_stored(uncompared_parts(kernel, ())))
     for path, comparisons in by_source.items():
-        nodes: list[NodeState] = [CapturedState(decompress(state)) for state in request.states] or [kernel]
+        nodes = own_states
         if path:
             nodes = [open_saved(path) if open_saved else SavedState(path, skips_bad_files=True)]
         for node in nodes if request.workloads else ():
@@ -153,6 +163,19 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         notes += _pod_follower_findings(nodes[-1])
         audits += audit_with_expectations(comparisons, list(map(Read, nodes, request.starts)), changes,
                                           request.expectations, expects_changes=not request.states)
+    state = compress(capture(kernel, MORE_PARTS)) if request.keep_state else b""
+    return _response([*audits, *compared.unknown], notes, state)
+
+
+def _by_source(comparisons: Sequence[Comparison]) -> dict[str, list[Comparison]]:
+    """Group comparisons by the path of their saved files, which is empty for the node itself."""
+    by_source: dict[str, list[Comparison]] = {}
+    for comparison in comparisons:
+        by_source.setdefault(comparison.params.saves or "", []).append(comparison)
+    return by_source
+
+
+def _response(audits: Sequence[ModuleAudit], notes: Sequence[dict[str, Any]], state: bytes) -> AuditResponse:
     differing = [audited for audited in audits if audited.result.changed]
     unmatched = differing[0].unmatched if len(differing) == 1 else None
 
@@ -164,7 +187,14 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         modules={audited.module: with_notes(audited) for audited in audits}, differs=bool(differing),
         alarms=sorted(name for audited in audits for name in audited.alarms), unmatched=unmatched,
         if_matched={audited.module: with_notes(audited.without_differences()) for audited in differing if unmatched},
-        state=compress(capture(kernel, MORE_PARTS)) if request.keep_state else b"")
+        state=state)
+
+
+def nothing_stored(warnings: Iterable[Finding] = ()) -> ModuleAudit:
+    """Return the result for a node with which nothing can be compared."""
+    return ModuleAudit(KUBE_NAT_CHAINS.name, RunResult(warnings=list(warnings), not_compared=NOTHING_STORED.message(
+        "there is nothing to compare, because no module has input, and the node has stored none. Set node_cluster or "
+        "nodenet_cluster_api, or a list such as node_egress")))
 
 
 def _pod_follower_findings(node: NodeState) -> list[dict[str, Any]]:
@@ -172,21 +202,24 @@ def _pod_follower_findings(node: NodeState) -> list[dict[str, Any]]:
     return [PODS_NOT_FOLLOWED.finding(fault).to_json()] if fault else []
 
 
-def _own_rollbacks(request: AuditRequest) -> list[dict[str, Any]]:
+def _own_rollbacks(live: Sequence[Comparison]) -> list[dict[str, Any]]:
     """Return a finding for each rollback of this node that no command has reported."""
-    paths = {params["state_dir"] for params in request.modules.values() if not (params["saves"] or request.states)}
+    paths = {comparison.params.state_dir for comparison in live}
     return [OWN_ROLLBACK.finding(f"run {note.run_id} was rolled back without the controller: {note.reason}").to_json()
             for path in sorted(paths) for note in runs.untold(StateDir(node_path(path)))]
 
 
-def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
-    state_dirs = [params["state_dir"] for params in request.modules.values() if not params["saves"]]
-    if not request.states and (state_dirs or not request.modules):
+def _add_requested_parts(kernel: KernelState, request: AuditRequest, live: Sequence[Comparison]) -> None:
+    """``live``: the comparisons for which the node is read now."""
+    for comparison in live:
+        name, state_dir = comparison.module.name, StateDir(node_path(comparison.params.state_dir))
+        kernel.facts[earlier_runs_fact(name)] = read_earlier_runs(state_dir, name).to_fact()
+    if live or not (request.states or request.modules):
         if request.expectations:
             from ..audit.expected.clients import note_pods
             note_pods(kernel)
-        kernel.facts[FOLLOWER.key] = read_follower(kernel, state_dirs[0] if state_dirs else request.state_dir)
-        _add_pods_of_entries(kernel, request)
+        kernel.facts[FOLLOWER.key] = read_follower(kernel, live[0].params.state_dir if live else request.state_dir)
+        _add_pods_of_entries(kernel, live)
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
     if request.health_ports:
@@ -195,9 +228,10 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
         read_pods(kernel, request.pods)
 
 
-def _add_pods_of_entries(kernel: KernelState, request: AuditRequest) -> None:
-    for name, params in request.modules.items():
-        if name in PREFIXES and not params["saves"] and (has_pod_names(params) or has_own_entries(params)):
+def _add_pods_of_entries(kernel: KernelState, live: Sequence[Comparison]) -> None:
+    for comparison in live:
+        params = vars(comparison.params)
+        if comparison.module.name in PREFIXES and (has_pod_names(params) or has_own_entries(params)):
             read_pods_of_entries(kernel, params["state_dir"])
             return
 
@@ -206,7 +240,7 @@ def audit_with_expectations(comparisons: Sequence[Comparison], reads: Sequence[R
                             order: ExpectationOrder | None, expects_changes: bool = False) -> list[ModuleAudit]:
     """Return the result of ``audit`` with the traces of the entries. Without any, none of their code is loaded."""
     audits = audit(comparisons, reads, changes, expects_changes)
-    if not order:
+    if not (order and comparisons):
         return audits
     from ..audit.expected.traced import with_expectations
     return with_expectations(audits, order, comparisons, reads[-1], changes)
@@ -216,7 +250,8 @@ def _try_expectations(request: AuditRequest, order: ExpectationOrder) -> dict[st
     from ..audit.expected.traced import NodeObjects
     from ..audit.expected.tried import try_on_node
     read = Read(KernelState(read_only=True), request.starts[-1])
-    objects = NodeObjects.of(order, request.comparisons(), read, Changes(request.snapshot, request.entries()))
+    objects = NodeObjects.of(order, request.comparisons_on(read.node).comparisons, read,
+                             Changes(request.snapshot, request.entries()))
     return {TRIED: try_on_node(read.node, objects, order.traced)}
 
 

@@ -171,6 +171,12 @@ class CommandState:
     runs_of_nodes = SharedTable[Mapping[str, Any]]()
     rollback_choices = SharedTable[Sequence[Any]]()
 
+    # ---- audits ----
+
+    #: The hosts whose floating IPs name pods, and the ``key`` of each ``Suspicion`` that a second look must confirm.
+    with_mapped_pods = SharedHosts()
+    pod_suspicions = SharedValue[Sequence[str]]()
+
     # ---- the output ----
 
     #: The notes of the steps.

@@ -47,6 +47,8 @@ class Controller:
         self.of_hosts = {name: {} for name in nodes}
         #: The network namespace of the controller.
         self.namespace = ""
+        #: Runs in the process of an audit, before it reads nodes again.
+        self.before_second_look = lambda: None
 
     @classmethod
     def of_site(cls, site):
@@ -102,6 +104,7 @@ class _Play:
 
     def __init__(self, controller, playbook, hosts, extra):
         self._nodes, self._hosts, self._extra, self._host = controller.nodes, hosts, extra, hosts[0]
+        self._before_second_look = controller.before_second_look
         self._hostvars = _HostVariables(
             {name: {"inventory_hostname": name, "node_state_dir": str(state_dir(controller.folder, name)),
                     "node_name": name, **controller.variables, **own, **extra}
@@ -111,13 +114,19 @@ class _Play:
             "nodenet_results_only": True, "hostvars": self._hostvars, "ansible_play_hosts": hosts,
             "ansible_play_hosts_all": hosts, "groups": dict.fromkeys(("all", "nodes"), list(controller.nodes)),
             "playbook_dir": str(TOP / "playbooks"), "inventory_dir": str(controller.folder)}
+        if hosts != list(controller.nodes):
+            self._of_play["ansible_limit"] = ",".join(hosts)
         self._source, self._dest = source_in(self._variables()), controller_directory(self._variables())
         self._of_play.update(fleet_source=self._source, fleet_dest=self._dest)
         python.run_from_archive = self._run_module
         inner_action.load_plugin = lambda _outer, plugin, _module, arguments: self._load(plugin, arguments)
 
     def verify(self):
-        snapshot = self._audit(connect=self._value("nodenet_connect"), saves=self._value("nodenet_saves") or None)
+        options = {"connect": self._value("nodenet_connect"), "saves": self._value("nodenet_saves") or None}
+        snapshot = self._audit(**options)
+        if hosts := self._task("nodenet_second_look", snapshot=snapshot)["hosts"]:
+            self._before_second_look()
+            self._audit_hosts(hosts, snapshot, **options)
         survey = self._task("nodenet_plan_connections", snapshot=snapshot, results_dir=_RESULTS)
         while survey.get("has_requests"):
             for host in self._hosts:
@@ -154,9 +163,12 @@ class _Play:
         snapshot = self._of_play["fleet_snapshot"] = self._task("nodenet_read_cluster")
         if "path" in snapshot and OF_NODE_CLUSTER not in snapshot:
             self._of_play["node_cluster"] = snapshot["path"]
-        for host in self._hosts:
-            self._task("node_audit", host, snapshot=snapshot, tolerance=self._value("nodenet_recheck_delay"), **options)
+        self._audit_hosts(self._hosts, snapshot, **options)
         return snapshot
+
+    def _audit_hosts(self, hosts, snapshot, **options):
+        for host in hosts:
+            self._task("node_audit", host, snapshot=snapshot, tolerance=self._value("nodenet_recheck_delay"), **options)
 
     def _summarise(self, **arguments):
         return self._task("nodenet_summarise", hosts=self._hosts, dest=self._dest, **arguments)
@@ -220,5 +232,6 @@ def _import_controller():
     """Do once what the process of each run would repeat."""
     import_package("plugin_utils.diagnose")
     for name in ("node_audit", "cluster_snapshot", "plan_report", "_explain_step", "_collect_archive",
-                 "nodenet_read_cluster", "nodenet_plan_connections", "nodenet_try_connections", "nodenet_summarise"):
+                 "nodenet_read_cluster", "nodenet_plan_connections", "nodenet_try_connections", "nodenet_summarise",
+                 "nodenet_second_look"):
         _action_class(name)

@@ -60,6 +60,10 @@ class OwnPods:
         self._listeners.pop(name).close()
         self._kubelet_of(name).end(name)
 
+    def end_predecessor(self, name: str, node: int) -> None:
+        """End a pod whose name a newer pod on another node has, too."""
+        self._kubelets[node].end(name)
+
     def _kubelet_of(self, name: str) -> Kubelet:
         return next(kubelet for kubelet in self._kubelets.values() if name in kubelet.pods)
 

@@ -25,7 +25,8 @@ def note_pending(arguments: Mapping[str, Any], variables: Variables, can_connect
 
     ``arguments``: those of ``plan_report`` at first. ``can_connect``: the playbook supports ``nodenet_connect``.
     """
-    STATE.finished.clear()
+    for of_earlier_play in (STATE.finished, STATE.with_mapped_pods, STATE.pod_suspicions):
+        of_earlier_play.clear()
     pending = {**arguments, "begin": False, "results_dir": variables.get("nodenet_results_dir")}
     for option in ("ignore", "fail_on"):
         if (value := variables.read(f"nodenet_{option}")) is not None:

@@ -254,8 +254,9 @@ VARIABLES: dict[str, PlaybookVariable] = {
         "verify": "findings to leave out: codes, or dictionaries with code and subject. See docs/audit.md"},
         elements="raw"),
     "nodenet_recheck_delay": PlaybookVariable("int", "verify collect", {
-        "verify": "seconds that a node may need to apply a change of the cluster. With 0, nodes are compared with one "
-                  "state of the cluster. See docs/audit.md#a-cluster-that-changes"},
+        "verify": "seconds that a node may need to apply a change of the cluster, and the pod of a floating IP to "
+                  "start or to end. With 0, nodes are compared with one state of the cluster. "
+                  "See docs/audit.md#a-cluster-that-changes"},
         _AUDIT_OPTIONS["tolerance"]["default"], per_host=True),
 
     # Files, and the other playbooks.

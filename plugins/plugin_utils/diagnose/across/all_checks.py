@@ -16,6 +16,7 @@ from ....module_utils.finding import Finding, merge_subjects
 from . import agents, announcements, egress, floating_ips, mtu, old_export, tunnel_ends, used_addresses
 from .check import AcrossCheck, Summaries
 from .expectations import expectation_findings
+from .mapping_pods import pod_findings
 
 CHECKS: tuple[AcrossCheck, ...] = (
     tunnel_ends.CHECK,
@@ -34,7 +35,8 @@ def findings_across(by_host: Mapping[str, Summary]) -> dict[str, list[Finding]]:
     summaries = Summaries(by_host)
     findings: dict[str, list[Finding]] = {}
     runs = [(check.subject, partial(_by_host, check, summaries)) for check in CHECKS]
-    for subject, run in (*runs, ("the expectations", partial(expectation_findings, by_host))):
+    for subject, run in (*runs, ("the expectations", partial(expectation_findings, by_host)),
+                         ("the pods of floating IPs", partial(pod_findings, by_host))):
         try:
             for host, finding in run():
                 findings.setdefault(host, []).append(finding)

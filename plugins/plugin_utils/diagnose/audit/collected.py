@@ -9,15 +9,15 @@ import gzip
 import hashlib
 import json
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
 from ....module_utils.audit.audit import ModuleAudit, Read
 from ....module_utils.audit.changes import Changes, LogEntry, entries_from_json
-from ....module_utils.audit.comparison import Comparison
-from ....module_utils.audit.expected.records import ExpectationOrder
-from ....module_utils.commands.node_audit import audit_with_expectations
+from ....module_utils.audit.stored import STORED
+from ....module_utils.cluster.lenient import mappings_among
+from ....module_utils.commands.node_audit import AuditRequest, audit_with_expectations
 from ....module_utils.files.content import InputFile
 from ....module_utils.node_state.from_capture import CapturedState
 from ....module_utils.node_state.parts.host import earlier_runs_fact
@@ -43,14 +43,15 @@ class Collected:
     services: str = ""
     created: float = field(default_factory=time.time)
 
-    def audit(self, comparisons: Sequence[Comparison], order: ExpectationOrder | None = None) -> list[ModuleAudit]:
+    def audit(self, request: AuditRequest) -> list[ModuleAudit]:
         """Repeat the audit. The changes count only if the comparisons have the objects that they refer to."""
+        reads = [Read(CapturedState(state), start) for state, start in zip(self.states, self.starts)]
+        comparisons, unknown, _notes = request.comparisons_on(reads[-1].node)
         first = comparisons[0]
         is_same_cluster = self.changes and services_digest(first.objects or ()) == self.services
         changes = Changes((first.params.cluster_sha256 or "") if is_same_cluster else "", self.changes, self.problem)
-        reads = [Read(CapturedState(state), start) for state, start in zip(self.states, self.starts)]
         return [audited._replace(result=audited.result._replace(collected=self.created))
-                for audited in audit_with_expectations(comparisons, reads, changes, order)]
+                for audited in (*unknown, *audit_with_expectations(comparisons, reads, changes, request.expectations))]
 
     def to_bytes(self) -> bytes:
         """Return the content of the node's file."""
@@ -78,6 +79,17 @@ def services_digest(objects: Iterable[Any]) -> str:
 
 
 def _without_inputs(state: dict[str, Any]) -> dict[str, Any]:
-    return {**state, "facts": {name: [{key: one for key, one in value[0].items() if key not in _INPUTS}, value[1]]
-                               if name.startswith(earlier_runs_fact("")) else value
-                               for name, value in state["facts"].items()}}
+    facts: dict[str, Any]
+    facts = {name: [{key: one for key, one in value[0].items() if key not in _INPUTS}, value[1]]
+             if name.startswith(earlier_runs_fact("")) else value for name, value in state["facts"].items()}
+    if STORED in facts:
+        facts[STORED] = {module: content for module, content in facts[STORED].items()
+                         if not _has_objects(content["params"])}
+    return {**state, "facts": facts}
+
+
+def _has_objects(params: dict[str, Any]) -> bool:
+    """Return whether the options of a last-applied configuration have whole objects, which can hold secrets."""
+    values = (params.get(name) for name in _INPUTS)
+    return any("metadata" in item or "items" in item for value in values
+               for item in mappings_among(value if isinstance(value, list) else [value]))

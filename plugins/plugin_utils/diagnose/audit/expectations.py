@@ -31,7 +31,7 @@ def expectation_order(action: Any, variables: Variables, modules: Mapping[str, M
 
     ``modules``: the parameters of those that the audit compares.
     """
-    params = next(iter(modules.values()))
+    params = next(iter(modules.values()), None) or {"node_name": variables.get("node_name"), "node_candidates": ()}
     names = [str(name) for name in (variables.raw["inventory_hostname"], params["node_name"],
                                     *(params["node_candidates"] or ())) if name]
     own, of_others = host_entries(action, variables, names)

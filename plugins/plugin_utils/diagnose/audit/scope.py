@@ -5,15 +5,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.audit.comparison import LEFT_OUT
 from ....module_utils.finding import Finding
-from ...common.variables.host_variables import variables_by_host
 from ...common.variables.settings import (
     CALICO_MODULES,
     KUBE_PROXY,
+    OF_NODE_CLUSTER,
     Options,
     Variables,
     audit_options,
@@ -30,6 +31,8 @@ class AuditScope(NamedTuple):
     #: The modules that the variables do not switch on. The node decides whether it should have their rules.
     by_default: Sequence[str] = ()
     left_out: Sequence[Finding] = ()
+    #: The modules that the variables neither describe nor switch off. What the node has stored for them counts.
+    stored: Sequence[str] = ()
 
     @classmethod
     def of(cls, variables: Variables, snapshot: Mapping[str, Any]) -> AuditScope:
@@ -44,22 +47,40 @@ class AuditScope(NamedTuple):
             # These two are about the collection's own rules.
             kept = {name: value for name, value in values.items() if name not in ("state", "takeover")}
             options, by_default = {KUBE_PROXY: Options(kept, names), **options}, [KUBE_PROXY, *by_default]
-        return cls(options, by_default, list(map(LEFT_OUT.finding, _left_out(variables, options, has_calico))))
+        described = {*options}.difference(by_default)
+        if described == {KUBE_PROXY} and _has_only_source(variables, snapshot, options[KUBE_PROXY]):
+            described.clear()
+        return cls(options, by_default, list(map(LEFT_OUT.finding, _left_out(variables, options, has_calico))),
+                   [name for name in MODULE_ORDER if name not in described and _is_open(name, variables)])
+
+    def notes(self, audited: Collection[str]) -> Sequence[Finding]:
+        """Return what an audit has left out that has results for these modules."""
+        if KUBE_PROXY in audited or not (self.stored or self.options):
+            return self.left_out
+        return [LEFT_OUT.finding("Services are not checked, because there is no cluster to compare with. Set "
+                                 "node_cluster"), *self.left_out]
 
 
-def check_other_hosts(variables: Variables) -> None:
-    """Raise ``ValueError`` unless a host without modules is one of a play in which others have entries."""
-    if variables.switch("node_kube_nat") is False:
-        raise ValueError("there is nothing to compare, because all modules are switched off")
-    if not any(audited_modules(of_host, has_calico=False) for _host, of_host in variables_by_host(variables)):
-        raise ValueError("there is nothing to compare, because no module has input. Set node_cluster or "
-                         "nodenet_cluster_api, or a list such as node_egress")
+def _has_only_source(variables: Variables, snapshot: Mapping[str, Any], of_services: Options) -> bool:
+    """Return whether Services are compared only because the playbook has read a cluster, as for the inventory plugin.
+
+    ``node_cluster`` is a variable of the role. It describes the module, with the defaults of all other options.
+    """
+    has_source = bool(snapshot.get("path")) and OF_NODE_CLUSTER not in snapshot
+    return has_source and variables.switch("node_kube_nat") is None and of_services.values.keys() <= {
+        "cluster", "node_name", "state_dir"}
+
+
+def _is_open(module: str, variables: Variables) -> bool:
+    """Return False if a variable switches a module off."""
+    if module == KUBE_PROXY:
+        return variables.is_on("node_kube_nat", True)
+    return module not in CALICO_MODULES or (variables.is_on("node_calico_nat", True)
+                                            and variables.is_on(prefix_of(module), True))
 
 
 def _left_out(variables: Variables, options: Mapping[str, Options], has_calico: bool) -> Iterator[str]:
-    if KUBE_PROXY not in options:
-        yield "Services are not checked, because there is no cluster to compare with. Set node_cluster"
-    elif variables.get("nodenet_select"):
+    if KUBE_PROXY in options and variables.get("nodenet_select"):
         yield "only some Services are checked, because of nodenet_select"
     if variables.is_on("node_calico_nat", has_calico):
         yield from (f"the rules of {name} are not compared, because {prefix_of(name)} is false"

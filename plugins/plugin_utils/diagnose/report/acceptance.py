@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
+from ....module_utils.audit.stored import NOTHING_STORED
 from ....module_utils.finding import BROKEN, DIFFERS, ERROR, FAILED, NOT_COMPARED, VERDICTS, Finding, cause_key
 from ....module_utils.kube_proxy.checks import nearest_names
 from ....module_utils.messages import short_repr
@@ -62,13 +63,14 @@ def _remaining(found: Finding, patterns: Sequence[str]) -> Finding | None:
 def audit_fails_on(fail_on: Collection[str], audit: Audit) -> set[str]:
     """Return the verdicts that fail an audit.
 
-    A list that only concerns plans must not make every audit pass. If a suspicious input let the audit check no node,
-    that counts as failed.
+    A list that only concerns plans must not make every audit pass. If the audit has checked no node, because its
+    input is suspicious or missing, that counts as failed.
     """
     verdicts = {BROKEN, DIFFERS, FAILED, INCOMPLETE} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
     codes = [{finding.code for finding in verdict.findings} for verdict in audit.hosts.values()]
-    if FAILED in verdicts and all(NOTHING_COMPARED.name in host for host in codes) and any(
-            SUSPICIOUS_INPUT.name in host for host in codes):
+    has_bad_input = all(NOTHING_COMPARED.name in host for host in codes) and any(
+        SUSPICIOUS_INPUT.name in host for host in codes)
+    if FAILED in verdicts and (has_bad_input or all(NOTHING_STORED.name in host for host in codes)):
         verdicts.add(NOT_COMPARED)
     return verdicts
 

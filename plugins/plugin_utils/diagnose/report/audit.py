@@ -42,6 +42,7 @@ from ..across.all_checks import findings_across
 from ..across.blame import with_blame_moved
 from ..across.check import Summaries
 from ..across.expectations import with_refusals
+from ..across.mapping_pods import without_symptoms
 from ..all_codes import audit_codes
 from .alike import Rewrite, merge_alike
 from .culprits import join_by_culprit
@@ -200,7 +201,7 @@ def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], n
 
 def with_blame(audit: Audit) -> Audit:
     """Return an audit in which no node is broken for the fault of another, and no fix is a refused write."""
-    moved = with_blame_moved({host: verdict.findings for host, verdict in audit.hosts.items()},
+    moved = with_blame_moved({host: without_symptoms(verdict.findings) for host, verdict in audit.hosts.items()},
                              Summaries(audit.summaries))
     moved.update(with_refusals(moved, audit.summaries))
     return audit._replace(hosts={host: verdict._replace(findings=tuple(dict.fromkeys(moved[host])))

@@ -125,7 +125,7 @@ def _file_note(snapshot: Mapping[str, Any]) -> str:
     """Return a sentence if the nodes were compared with a file, because it lacks later changes of the cluster."""
     source = str(snapshot.get("source") or "")
     if not source:
-        return "Compared with the files or objects in the variables of the hosts, and not with the cluster."
+        return "Compared with the variables of the hosts or with what the nodes have stored, and not with the cluster."
     if not all(map(os.path.exists, source.split(", "))):
         return ""
     age = format_age(time.time() - min(map(os.path.getmtime, find_files(source.split(", ")))))

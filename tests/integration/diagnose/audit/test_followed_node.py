@@ -12,6 +12,7 @@ import threading
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow import health as follower_health
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
+    AuditRequest,
     decompress,
     pack,
     state_in,
@@ -59,6 +60,22 @@ def warning(agent):
     finding = by_code(audit_live(agent.node, CLUSTER, **options(agent))).get("agent-gone")
     assert not finding or (finding["severity"] == "warning" and "nodenet-follow" in finding["fix"])
     return finding["evidence"] if finding else ""
+
+
+@pytest.mark.slow
+def test_an_audit_without_input_compares_with_the_objects_of_the_follower(agent, api):
+    def audit():
+        request = AuditRequest({}, {}, stored=["kube_nat_chains"], state_dir=str(agent.folder))
+        result = unpack(agent.node.run_module(node_audit, {"request": pack(request)})["response"])["modules"]
+        return by_code(result["kube_nat_chains"])
+
+    with follower(agent) as program:
+        program.wait_for_update()
+        api.replace(MOVED)
+        program.wait(lambda: "10.244.1.6" in agent.node.save("ipv4"))
+        assert "stored-compared" in audit() and "drift" not in {finding["severity"] for finding in audit().values()}
+        agent.node.iptables("-t", "nat", "-F", "KUBE-MARK-MASQ")
+        assert "drift" in {finding["severity"] for finding in audit().values()}
 
 
 def test_a_revoked_token_is_a_warning_until_the_follower_has_a_valid_one(agent, api, no_grace):
@@ -143,7 +160,7 @@ def test_an_archive_and_explain_know_the_follower(agent, api, no_grace, tmp_path
 
     def archived():
         (path := tmp_path / "node.json.gz").write_bytes(Collected([state], [0]).to_bytes())
-        [audited] = read_collected(InputFile(str(path), "node")).audit(request.comparisons())
+        [audited] = read_collected(InputFile(str(path), "node")).audit(request)
         return by_code(audited.to_json())
 
     assert "was killed" in archived()["agent-gone"]["evidence"] and "was killed" in archived()["stale"]["evidence"]

@@ -42,7 +42,7 @@ def test_drift_stops_the_run_without_an_error_block_and_the_plays_of_the_user_ke
     assert run.code == 2
     for text in ("[ERROR]", "Origin:", "[WARNING]", "Own play"):
         assert text not in run.text
-    assert run.stdout.count("TASK [") == 9
+    assert run.stdout.count("TASK [") == 11
     assert not run.changed()
     after_verify(fleet, {"ansible.builtin.command": "false"}, nodenet_fail_on=["failed"]).failed(
         "[ERROR]: Task failed" if HAS_TRUST else "fatal: [node1]: FAILED!",

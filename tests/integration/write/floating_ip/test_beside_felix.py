@@ -62,9 +62,11 @@ class Site:
     def works(self):
         return self.addressed.is_open(25) and self.addressed.seen_as("mail/smtp-0") == FLOATING
 
-    def findings(self, without="", **options):
+    def findings(self, without="", stored=False, **options):
         items = [item for item in self.addressed.objects.values() if item["kind"] != without]
         request = request_for(items, ["floating_ip"], node_name="node1", **options)._replace(by_default=())
+        if stored:
+            request = request._replace(stored=["floating_ip"], state_dir=str(self.agent.folder))
         response = command.unpack(self.node.run_module(node_audit, {"request": command.pack(request)})["response"])
         return {finding["code"]: finding["fix"] for finding in findings_in(response)
                 if finding["module"] == "floating_ip" or "not-compared" in finding["code"]}
@@ -184,6 +186,8 @@ def test_the_audit_tells_our_floating_ips_from_those_of_felix(site):
     assert site.findings(mappings=[FIXED]) == {}
     assert list(site.findings(mappings=[FIXED], without="FelixConfiguration")) == ["felix-floating-ips-not-compared"]
     assert list(site.findings()) == ["own-rules-not-compared"]
+    assert site.findings(stored=True) == {}
+    assert list(site.findings(stored=True, without="FelixConfiguration")) == ["felix-floating-ips-not-compared"]
     site.node.exec("nft", "flush chain ip nodenet fip-dnat")
     fixes = str(site.findings(mappings=[FIXED]))
     assert "the role node" in fixes and "Restart" not in fixes
