@@ -67,7 +67,8 @@ class ActionModule(ActionBase):
         run = partial(self.run_module, options, variables)
         if not (counts and module in MODULE_ORDER):
             return run()
-        return run_and_note(self._task.delegate_to or str(variables["inventory_hostname"]), module, options.values, run)
+        host = self._task.delegate_to or str(variables["inventory_hostname"])
+        return run_and_note(self, host, module, options.values, run)
 
     def choose_connection(self, variables: Variables, task_vars: dict[str, Any] | None) -> None:
         """Keep the connection of the inventory, because no rules are written through a pod."""

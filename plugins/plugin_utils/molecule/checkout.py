@@ -9,7 +9,7 @@ import json
 import os
 import re
 import subprocess
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryFile
@@ -79,10 +79,11 @@ class Checkout:
             raise ScenarioError(f"{first_names(names)}: {problem}")
         return hosts
 
-    def read_cluster(self, hosts: Mapping[str, InventoryHost], earlier: PodPlaces | None = None) -> list[Any]:
-        """Return the objects of the export. Without one, make up those that fit the hosts and the ``earlier`` pods."""
+    def read_cluster(self, hosts: Mapping[str, InventoryHost], earlier: PodPlaces | None = None,
+                     earlier_hosts: Collection[str] = ()) -> list[Any]:
+        """Return the objects of the export. Without one, return those of ``made_up_cluster``."""
         if self.settings.is_made_up:
-            return made_up_cluster(hosts, earlier)
+            return made_up_cluster(hosts, earlier, earlier_hosts)
         return load_cluster(self.settings.cluster)
 
     def converge(self, servers: Mapping[str, str], lists: Sequence[str], skip_tags: Sequence[str],

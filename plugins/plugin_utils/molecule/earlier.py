@@ -21,7 +21,7 @@ from .entries.calico import CalicoChecks
 from .export import Export, Item, value
 from .kept_proxy import stand_in_options
 from .nodes import Node
-from .variables import TASKS, TRAITS, WITHOUT_EXPORT
+from .variables import TRAITS, WITHOUT_EXPORT
 
 #: The change of a host that the base does not have.
 NEW_HOST = "new"
@@ -126,12 +126,6 @@ def changes_of(earlier: Mapping[str, EarlierNode], present: Mapping[str, Earlier
                 differences := earlier[name].hashes.items() ^ node.hashes.items()):
             changes[node.host] = json.dumps(sorted(differences))
     return changes
-
-
-def with_edited_tasks(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> list[str]:
-    """Return the hosts whose own tasks have got other options."""
-    return [node.host for name, node in present.items()
-            if name in earlier and earlier[name].hashes.get(TASKS) != node.hashes.get(TASKS)]
 
 
 def weaker_checks(earlier: Mapping[str, EarlierNode], present: Mapping[str, EarlierNode]) -> Iterator[str]:

@@ -10,7 +10,7 @@ show the pods as real nodes do.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from ipaddress import ip_address, ip_network
 
 from ansible.constants import LOCALHOST
@@ -35,10 +35,12 @@ _BLOCK = {4: 24, 6: 64}
 PodPlaces = Mapping[str, tuple[str, Sequence[str]]]
 
 
-def made_up_cluster(hosts: Mapping[str, InventoryHost], earlier: PodPlaces | None = None) -> list[Item]:
+def made_up_cluster(hosts: Mapping[str, InventoryHost], earlier: PodPlaces | None = None,
+                    earlier_hosts: Collection[str] = ()) -> list[Item]:
     """Return the objects. Raises ``ScenarioError`` if the inventory needs a real export, or has no entries.
 
     ``earlier``: the pods of the base. They go on running, unless only entries of other hosts name them now.
+    ``earlier_hosts``: its hosts with entries. They stay Nodes, so that the review sees them lose their last entry.
     """
     nodes = []
     for name, host in sorted(hosts.items()):
@@ -47,7 +49,7 @@ def made_up_cluster(hosts: Mapping[str, InventoryHost], earlier: PodPlaces | Non
         if host.get("names_services") or (node.switch("node_kube_nat", False) and not lists_services):
             raise ScenarioError(f"the setting cluster is missing, but the variables or tasks of {name} have a cluster "
                                 "or Services. Set it to the path of an export")
-        if name not in LOCALHOST and node.gets_rules:
+        if name not in LOCALHOST and (node.gets_rules or name in earlier_hosts):
             nodes.append(node)
     if not nodes:
         raise ScenarioError("the setting cluster is missing, and no host has entries. Set it to the path of an export")

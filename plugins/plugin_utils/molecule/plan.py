@@ -26,7 +26,6 @@ from .earlier import (
     left_by_pods,
     unseen_moves,
     weaker_checks,
-    with_edited_tasks,
     writer_changes,
 )
 from .entries.calico import AddressClaim, CalicoChecks, add_lacking_mappings
@@ -42,6 +41,7 @@ from .services import ServiceChecks, choose_services
 from .settings import ScenarioError, Settings
 from .variables import TASKS, UNLISTED, WITHOUT_EXPORT
 
+NO_RULES = "there is nothing to test, because no host with a container gets rules"
 _SHOWN = 8
 _FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refusal or no answer",
              "no_reply_from": "no reply"}
@@ -78,8 +78,6 @@ class Plan:
     claims: Mapping[str, Mapping[str, Sequence[AddressClaim]]]
     #: For each Node whose Services kube-proxy may keep.
     canaries: Mapping[str, Canaries]
-    #: See ``with_edited_tasks``.
-    with_edited_tasks: Sequence[str]
     #: Sentences about what the containers have only from the scenario.
     assumptions: Sequence[str]
 
@@ -133,7 +131,7 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
                 _refuses_losses(expected.values()), with_stand_in, warnings,
                 _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
                 list(writer_changes(earlier, present)), _claims(export, choice.nodes),
-                canaries_of(export, choice.nodes, settings), with_edited_tasks(earlier, present),
+                canaries_of(export, choice.nodes, settings),
                 list(_assumptions(export, choice.nodes, network, settings)))
 
 
@@ -189,8 +187,9 @@ def _refuses_losses(hosts: Iterable[NodeExpectations]) -> bool:
 def _add_checks(export: Export, nodes: Sequence[Node], tested: Sequence[NodeExpectations],
                 with_stand_in: Sequence[Node], checks: Checks, earlier: Mapping[str, EarlierNode]) -> Network:
     """Add the checks with packets, and return the network that they need. ``nodes``: all with a container."""
-    if not tested:
-        raise ScenarioError("there is nothing to test, because no host with a container gets rules")
+    # With a base, the review first names what these hosts lose.
+    if not (tested or (nodes and earlier)):
+        raise ScenarioError(NO_RULES)
     calico = [CalicoChecks(export, own.node) for own in tested]
     pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
     network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}),

@@ -35,7 +35,7 @@ class ScenarioResult(NamedTuple):
     verdict: str = "The review has not run"
     #: What that review does not show, or what makes it weaker.
     notes: Sequence[str] = ()
-    #: The role's review in both formats; empty if there is none.
+    #: The reviews of the roles and of the modules' own tasks, and the page of the first; empty if there is none.
     markdown: str = ""
     page: str = ""
     #: Empty until verify has passed.
@@ -45,12 +45,12 @@ class ScenarioResult(NamedTuple):
     failure: Sequence[Any] = ("",)
     #: Who will write the Services, if that changes.
     writer_changes: Sequence[str] = ()
-    #: ``entries`` of the role's review, in which verify looks for the edit that makes it fail.
+    #: ``entries`` of these reviews, in which verify looks for the edit that makes it fail.
     entries: Sequence[Mapping[str, Any]] = ()
     #: The changed playbooks and roles that the scenario has not run.
     not_run: Sequence[str] = ()
-    #: What the modules' own tasks would change.
-    diff: Sequence[str] = ()
+    #: The Markdown of the reviews that ``page`` lacks.
+    beside_page: Sequence[str] = ()
 
     @property
     def warnings(self) -> list[str]:
@@ -116,8 +116,7 @@ class ReviewFiles:
                            *(f"> **Warning:** {as_text(text)}.\n" for text in result.warnings),
                            f"**{as_text(cause)}**", "",
                            *(f"{as_text(text)}\n" for text in advice),
-                           *_markdown_of_details(details, is_folded), *bullets(result.remarks), "",
-                           *(code_block("diff", result.diff) if result.diff else ()), result.markdown])
+                           *_markdown_of_details(details, is_folded), *bullets(result.remarks), "", result.markdown])
         block = render_template(_TEMPLATE, result=result, details=details, is_folded=is_folded)
         # The role has rendered its page in another process, before the result was known.
         page = (result.page or _EMPTY_PAGE).replace("<header>", f"<header>\n{block}", 1)

@@ -31,9 +31,10 @@ from .failure import Failure, StepFailed
 from .isolation import write_json
 from .junit import variable_cases, verify_cases, write_cases, write_error
 from .nodes import find_nodes
-from .plan import Plan, make_plan, summary
+from .plan import NO_RULES, Plan, make_plan, summary
 from .playbook.flushes import add_canaries, missing_canaries, refuse_flushed_proxy, refuse_flushed_rules
 from .playbook.own_tasks import export_of
+from .playbook.play_record import ModuleTask
 from .playbook.playbook_files import not_run
 from .playbook.task_listing import TaskListing
 from .review import ChangeReview, ReviewRefused, changing_tasks
@@ -175,8 +176,10 @@ class Scenario:
             else:
                 hosts = {node.host: containers.server_of(node.name) for node in plan.nodes}
                 written = on_each((node.name for node in plan.nodes), lambda node: containers.ask(node, "written"))
-                with_rules = [node.host for node in plan.nodes if written[node.name]]
-                case = review.run(hosts, with_rules, self._skip_tags)
+                tasks = self._tasks_of_base.read(self._base.commit)
+                case = review.run(hosts, {node.host: written[node.name] for node in plan.nodes},
+                                  [ModuleTask(node.host, *task) for node in plan.nodes
+                                   for task in tasks.get(node.name, ())], self._skip_tags)
         except ReviewRefused as refusal:
             self._cases.append(refusal.case)
             self._note_not_run()
@@ -186,7 +189,7 @@ class Scenario:
     def _write_base(self) -> str:
         """Return why the containers cannot get the rules of the base. After a refusal, they still have them."""
         containers, commit, plan = self._containers, self._base.commit, self._plan
-        if containers.content == commit:
+        if containers.content == commit and self._tasks_of_base.read(commit) is not None:
             return ""
         if containers.content:
             containers.create(plan)
@@ -202,6 +205,8 @@ class Scenario:
         except ScenarioError as error:
             return str(error)
         containers.connect({name: plan.network[name] for name in plan.earlier_network})
+        self._tasks_of_base.write(commit, {name: [task[1:] for task in self._base.record.tasks if task.host == old.host]
+                                           for name, old in nodes.items()})
         containers.note(commit)
         return ""
 
@@ -211,6 +216,8 @@ class Scenario:
         if self._containers.content != _digest(plan):
             raise ScenarioError("the containers do not exist, or do not have the present hosts, addresses and "
                                 f"variables. Run molecule converge first, with the same {BASE}")
+        if not any(node.gets_rules for node in plan.nodes) and not plan.checks.all:
+            raise ScenarioError(NO_RULES)
         sent, causes = send_checks(plan, self._containers), {}
         try:
             causes = find_causes(plan, self._containers, [check for check, _result in sent])
@@ -245,6 +252,11 @@ class Scenario:
     @cached_property
     def _base(self) -> BaseCheckout:
         return BaseCheckout(self._head, self._revision)
+
+    @property
+    def _tasks_of_base(self) -> RunCache:
+        """The tasks that have written the rules of the base, by Node, without their field ``host``."""
+        return RunCache(self._base.work, "written tasks")
 
     @cached_property
     def _earlier(self) -> dict[str, Any]:
@@ -296,7 +308,8 @@ class Scenario:
         pods = {name: (old.host, addresses) for old in earlier.values() for name, addresses in old.named_pods.items()}
 
         def plan_of(hosts: Mapping[str, InventoryHost]) -> Plan:
-            return make_plan(head.read_cluster(hosts, pods), _variables_of(hosts), settings, earlier)
+            items = head.read_cluster(hosts, pods, [old.host for old in earlier.values()])
+            return make_plan(items, _variables_of(hosts), settings, earlier)
 
         try:
             self.host_variables()

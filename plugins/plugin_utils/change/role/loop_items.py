@@ -19,9 +19,9 @@ from ...common.runtime.private_names import parents_of
 from ...common.variables.references import References
 
 #: The options that list the entries of a module.
-_LISTS = {"kube_nat_chains": ("services", "endpoint_slices"), "calico_masq": ("pools",),
-          "floating_ip": ("mappings", "objects"), "service_loop_block": ("cidrs", "bgp_configuration"),
-          "calico_host_ips": ("addresses",), "egress_nat": ("entries",), "ingress_filter": ("entries",)}
+ENTRY_OPTIONS = {"kube_nat_chains": ("services", "endpoint_slices"), "calico_masq": ("pools",),
+                 "floating_ip": ("mappings", "objects"), "service_loop_block": ("cidrs", "bgp_configuration"),
+                 "calico_host_ips": ("addresses",), "egress_nat": ("entries",), "ingress_filter": ("entries",)}
 
 
 def loop_options(task: Any, module: str, options: Mapping[str, Any], variables: Mapping[str, Any]) -> dict[str, Any]:
@@ -34,7 +34,7 @@ def loop_options(task: Any, module: str, options: Mapping[str, Any], variables: 
     of_loops = _loop_variables(task, variables)
     if not of_loops:
         return {}
-    lists = [name for name in _LISTS[module] if name in options]
+    lists = [name for name in ENTRY_OPTIONS[module] if name in options]
     if "exclusive" not in ARGUMENTS[module]["argument_spec"]:
         if options.get("refuse") != [] and _replaces_other_items(task, lists, options, variables, of_loops):
             raise AnsibleActionFail(f"{lists[0]}: each item of this loop would replace all rules of {module}. Nothing "

@@ -67,13 +67,14 @@ def _add_task(variables: dict[str, Any], module: str, options: _Options) -> None
         if name in ENTRY_LISTS:
             earlier = check_type_list(variables.pop(name, []))
             if option in options or (earlier and not is_whole):
-                variables[name] = _joined([] if is_whole else earlier, options.get(option, []), is_absent)
+                variables[name] = joined_entries([] if is_whole else earlier, options.get(option, []), is_absent)
         elif option in options and option != "state" and is_read(name):
             variables[name] = options[option]
     _switch(variables, module, options, is_on=not (is_absent and is_whole))
 
 
-def _joined(earlier: Sequence[Any], given: Any, is_absent: bool) -> list[Any]:
+def joined_entries(earlier: Sequence[Any], given: Any, is_absent: bool) -> list[Any]:
+    """Return a list after a task with ``exclusive: false`` has added or removed some entries."""
     entries = [given] if isinstance(given, dict) else check_type_list(given)
     replaced = set(map(_key, entries))
     kept = [entry for entry in earlier if _key(entry) not in replaced]

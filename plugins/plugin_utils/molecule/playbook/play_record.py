@@ -22,11 +22,8 @@ class ModuleTask(NamedTuple):
     host: str
     module: str
     options: Mapping[str, Any]
-    #: These fields of its result.
-    traffic: Mapping[str, Any] | None
-    diff: Sequence[Mapping[str, str]] | None
-    #: The fields of each ``Harm``, such as a port that an ingress entry opens.
-    harms: Sequence[Sequence[Any]] | None = None
+    #: The options that the hosts of its play have added. A task that is only listed has none.
+    of_play: Mapping[str, Any] = {}
 
 
 class PlayRecord(NamedTuple):

@@ -9,13 +9,10 @@ import json
 import sys
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import AcceptedNames
 from ansible_collections.metal.nodenet.plugins.modules import egress_nat, floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.kept_proxy import stand_in_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.play_record import ModuleTask
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.task_review import with_tasks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
 from support.samples.builders import service
 from support.samples.kept_proxy_repository import FLOATING_IP, ITEMS, VARIABLES
@@ -90,14 +87,3 @@ def test_the_mode_follows_the_config_map(nft_node, stand_in, mode, table):
         "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
         "data": {"config.conf": f"kind: KubeProxyConfiguration\nmode: {mode}\n"}}])
     assert "10.244.1.5" in nft_node.exec("nft", "list", "table", "ip", table)
-
-
-@pytest.mark.parametrize(("edited", "accepted", "ruling"), [
-    (["node1"], [], "refused"), (["node1"], ["192.0.2.25"], "accepted"), (["node2"], [], "reported")])
-def test_a_loss_of_a_task_is_refused_only_after_an_edit(nft_node, edited, accepted, ruling):
-    nft_node.module(module=floating_ip, mappings=[{"external": "192.0.2.25", "internal": "10.244.1.5"}])
-    result = nft_node.module(module=floating_ip, mappings=[], check=True)
-    tasks = [ModuleTask("node1", "floating_ip", {}, result["traffic"], None)]
-    verdict = with_tasks(None, tasks, edited, AcceptedNames(accepted))["verdict"]
-    assert [(harm["subject"], harm["ruling"]) for harm in verdict["harms"]] == [("192.0.2.25", ruling)]
-    assert verdict["refused"] == (ruling == "refused")

@@ -10,14 +10,10 @@ from types import SimpleNamespace
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.in_container import TracedEnd
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.accepted_names import AcceptedNames
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import HARMS, Harm, HarmKind, add_harms
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.causes import find_causes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.made_up import made_up_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.own_tasks import HostWriters, with_writers
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.play_record import ModuleTask
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.task_review import with_tasks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import UNDEFINED
 from support.samples.builders import endpoint, endpoint_slice, service
@@ -135,14 +131,6 @@ def test_the_last_task_replaces_the_entries_of_the_inventory_and_of_earlier_task
                         HostWriters([], tasks))
     plan = make_plan(ITEMS, {"node1": host["variables"]}, Settings())
     assert {check.subject for check in plan.checks.all if check.is_of_filter} == {"ingress 30080"}
-
-
-@pytest.mark.parametrize(("accepted", "is_refused"), [([], True), (["30081/tcp"], True), (["30080/tcp"], False)])
-def test_a_task_that_opens_a_port_is_refused_until_that_is_accepted(accepted, is_refused):
-    result = {}
-    add_harms(result, [Harm(HarmKind.OPENED, "30080/tcp", "it opens")])
-    task = ModuleTask("node1", "ingress_filter", {}, None, None, result[HARMS])
-    assert with_tasks(None, [task], ["node1"], AcceptedNames(accepted))["verdict"]["refused"] == is_refused
 
 
 @pytest.mark.parametrize(("kind", "stop", "cause"), [

@@ -49,7 +49,7 @@ def test_a_refusal_begins_with_its_edit_and_folds_the_traces(tmp_path):
     head = Checkout(tmp_path, tmp_path, tmp_path / "work", print)
     base = SimpleNamespace(accepted=list, has_other_collection=bool)
     with pytest.raises(ReviewRefused) as refusal:
-        ChangeReview(head, base, plan_of())._judge(tmp_path / "role.json", [], [], [])
+        ChangeReview(head, base, plan_of())._judge([tmp_path / "role.json"], [], [])
     ReviewFiles(head).add_failure("converge", refusal.value.failure)
     first, _fold, rest = (tmp_path / "review.md").read_text().partition("<details>")
     assert EDIT in first.splitlines()[2] and "undo this edit" in first and "Accept-Loss: shop/web0," in first
