@@ -8,17 +8,19 @@ from __future__ import annotations
 import hashlib
 import json
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...module_utils.harms.gate import BY_CAUSE
+from ...module_utils.messages import printable
 from ...module_utils.netfilter.rules.addresses import family_of
 from ...module_utils.trace.compare.effects import LOSSES
+from ..change.report.containers import PodChange
 from ..common.report.host_ranges import compact_hosts
 from ..common.variables.entry_lists import EXPECT, parts_of
 from ..common.variables.settings import EGRESS, INGRESS
 from .entries.calico import CalicoChecks
-from .export import Export, Item, value
+from .export import Export, Item, plain, value
 from .kept_proxy import stand_in_options
 from .nodes import Node
 from .variables import TRAITS, WITHOUT_EXPORT
@@ -53,6 +55,8 @@ class EarlierNode(NamedTuple):
     #: See ``Node.named_pods``, and whether the node must show their names.
     named_pods: Mapping[str, Sequence[str]] = {}
     needs_names: bool = False
+    #: The name or the address that the mapping of each of its ``floating_ips`` gives the pod.
+    mapped_pods: Mapping[str, str] = {}
 
     @classmethod
     def of(cls, export: Export, node: Node) -> EarlierNode:
@@ -69,7 +73,7 @@ class EarlierNode(NamedTuple):
                    [calico.nat_address(), *calico.egress_checks().addresses()], parts_of(EXPECT, node.variables),
                    [entry.text for entry in node.expectations], node.refused, balanced,
                    None if node.switch("node_kube_nat", True) else stand_in_options(node), node.named_pods(export),
-                   WITHOUT_EXPORT in node.variables)
+                   WITHOUT_EXPORT in node.variables, _mapped_pods(calico.mappings(), floating_ips))
 
     def lasting_pods(self, export: Export) -> list[str]:
         """Return those of its pods of which a later export does not say whether they still run.
@@ -82,6 +86,12 @@ class EarlierNode(NamedTuple):
                     or any(service in export.endpoints for service in services))
 
         return [address for address, names in self.pods.items() if not is_known(address, *names)]
+
+
+def _mapped_pods(mappings: Iterable[Item], floating_ips: Mapping[str, str]) -> dict[str, str]:
+    by_address = {plain(mapping["external"]): mapping for mapping in mappings}
+    return {address: pod if by_address[address].get("internal") else str(by_address[address]["endpoint"])
+            for address, pod in floating_ips.items() if address in by_address}
 
 
 def _hash(given: object) -> str:
@@ -125,6 +135,20 @@ def changes_of(earlier: Mapping[str, EarlierNode], present: Mapping[str, Earlier
         elif (node.gets_rules or earlier[name].gets_rules) and (
                 differences := earlier[name].hashes.items() ^ node.hashes.items()):
             changes[node.host] = json.dumps(sorted(differences))
+    return changes
+
+
+def pod_changes(earlier: Mapping[str, EarlierNode],
+                present: Mapping[str, EarlierNode]) -> dict[str, dict[str, PodChange]]:
+    """Return ``ContainerReview.pod_changes``. Only the pods that the base names are taken to exist."""
+    known = {pod for old in earlier.values() for pod in (*old.mapped_pods.values(), *old.named_pods)}
+    anywhere = {address: pod for node in present.values() for address, pod in node.mapped_pods.items()}
+    changes = {}
+    for name in earlier.keys() & present.keys():
+        new_pods = {**anywhere, **present[name].mapped_pods}
+        changes[present[name].host] = {
+            address: PodChange(printable(pod), printable(new_pods[address]), new_pods[address] not in known)
+            for address, pod in earlier[name].mapped_pods.items() if address in new_pods}
     return changes
 
 

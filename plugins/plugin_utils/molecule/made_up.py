@@ -72,7 +72,7 @@ class _MadeUpCluster:
         self._nodes = nodes
         self._blocks: dict[str, list[str]] = {node.host: [] for node in nodes}
         self._pods: dict[str, tuple[str, Sequence[str]]] = {}
-        self._versions = {4}
+        self._versions = {4, *(family(address) for _host, addresses in earlier.values() for address in addresses)}
         # The addresses that entries give come first, so that no other host gets their networks.
         for node in nodes:
             self._add_given_addresses(node)
@@ -138,13 +138,19 @@ class _MadeUpCluster:
         return is_free
 
     def _keep_pods(self, earlier: PodPlaces) -> None:
+        """A pod gets a new address in each family in which its old one is no longer of its host."""
+        nodes = {node.host: node for node in self._nodes}
         selectors = {node.host: node.pod_names(()) for node in self._nodes}
+        kept = {}
         for name, (host, addresses) in earlier.items():
             hosts = [other for other, own in selectors.items() if any(selects(selector, name) for selector in own)]
-            fits = {*map(family, addresses)} == self._versions and all(
-                is_in(address, self._blocks.get(host, ())) and not self._is_taken(address) for address in addresses)
-            if fits and (host in hosts or not hosts):
-                self._pods[name] = host, addresses
+            if host in nodes and (host in hosts or not hosts):
+                kept[name] = self._pods[name] = host, [
+                    address for address in addresses
+                    if is_in(address, self._blocks[host]) and not self._is_taken(address)]
+        for name, (host, addresses) in kept.items():
+            by_family = {family(address): address for address in (*self._free_addresses(nodes[host]), *addresses)}
+            self._pods[name] = host, list(by_family.values())
 
     def _add_expected_pods(self) -> None:
         """A destination is a Service, unless its kind says otherwise or a pod has that name."""

@@ -24,6 +24,7 @@ from .earlier import (
     EarlierNode,
     changes_of,
     left_by_pods,
+    pod_changes,
     unseen_moves,
     weaker_checks,
     writer_changes,
@@ -80,6 +81,8 @@ class Plan:
     canaries: Mapping[str, Canaries]
     #: Sentences about what the containers have only from the scenario.
     assumptions: Sequence[str]
+    #: See ``pod_changes``; empty with an export.
+    pod_changes: Mapping[str, Mapping[str, Sequence[Any]]]
 
     @property
     def stand_ins(self) -> dict[str, dict[str, Any]]:
@@ -123,6 +126,8 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
         checks.left_out["differences in values that seem to identify a host"] = choice.identifying
     _note_other_firewalls(export, network, checks)
     names = [node.name for node in choice.nodes]
+    if settings.is_made_up:
+        _keep_addressed_pods(network, names, earlier)
     descriptions, earlier_descriptions = _describe(export, network, names, earlier, present)
     warnings = machine_warnings(export, hosts, nodes)
     weaker = [*map("Warning: {}".format, warnings), *weaker_checks(earlier, present)]
@@ -132,7 +137,8 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
                 _earlier_stand_ins(export, choice.nodes, with_stand_in, earlier),
                 list(writer_changes(earlier, present)), _claims(export, choice.nodes),
                 canaries_of(export, choice.nodes, settings),
-                list(_assumptions(export, choice.nodes, network, settings)))
+                list(_assumptions(export, choice.nodes, network, settings)),
+                pod_changes(earlier, present) if settings.is_made_up else {})
 
 
 def _assumptions(export: Export, nodes: Sequence[Node], network: Network, settings: Settings) -> Iterator[str]:
@@ -164,6 +170,13 @@ def _earlier_stand_ins(export: Export, nodes: Sequence[Node], with_stand_in: Seq
         elif old and old.kept_proxy and has_services(export):
             options.setdefault(node.name, old.kept_proxy)
     return options
+
+
+def _keep_addressed_pods(network: Network, names: Sequence[str], earlier: Mapping[str, EarlierNode]) -> None:
+    """Without an export, nothing shows that a pod has ended whose address a mapping of the base has."""
+    for name, old in earlier.items():
+        if name in names:
+            network.add_for_review(name, {*old.mapped_pods.values()} & {*old.floating_ips.values()}, ())
 
 
 def _describe(export: Export, network: Network, names: Sequence[str], earlier: Mapping[str, EarlierNode],

@@ -88,7 +88,7 @@ class ChangeReview:
         plan, settings = self._plan, self._head.settings
         notes = list(map(printable, _notes(plan, self._base)))
         about = of_report.ContainerReview(notes, not (plan.hosts.same_as or plan.hosts.untested),
-                                          self._taken_over(by_tasks=True), plan.left_by_pods)
+                                          self._taken_over(by_tasks=True), plan.left_by_pods, plan.pod_changes)
         check = partial(self._check, hosts, skip_tags)
         output: list[str] = []
         failure, path = check(settings, about, output.append)

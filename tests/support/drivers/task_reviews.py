@@ -42,5 +42,6 @@ def task_reviews(fleet: DrivenFleet, change: TaskChange,
 
 
 def rulings_in(reviews: Sequence[Mapping[str, Any]]) -> dict[str, str]:
-    """Return the ruling by subject."""
-    return {harm["subject"]: harm["ruling"] for review in reviews for harm in review["verdict"]["harms"]}
+    """Return the ruling by subject. A refusal counts before the others."""
+    harms = [harm for review in reviews for harm in review["verdict"]["harms"]]
+    return {harm["subject"]: harm["ruling"] for harm in sorted(harms, key=lambda harm: harm["ruling"] == "refused")}

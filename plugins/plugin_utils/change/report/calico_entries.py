@@ -127,8 +127,13 @@ def _cannot_work(floating: FleetFloatingIP) -> bool:
 def _movement(floating: FleetFloatingIP) -> tuple[str, str, bool]:
     """Return the sign, the old and the new value, and whether the hosts must follow."""
     if floating.with_other_pod:
-        old, new = _by_value(floating.before), _by_value({host: floating.pod_on(host) for host in floating.after})
-        return CHANGED, f"pod {old} → {new}", False
+        old, new = dict(floating.before), {host: floating.pod_on(host) for host in floating.after}
+        containers = container_review()
+        for host in floating.with_other_pod:
+            # A scenario without an export has made up the addresses.
+            if change := containers and containers.pod_changes_on(host).get(floating.address):
+                old[host], new[host] = change.old, change.new
+        return CHANGED, f"pod {_by_value(old)} → {_by_value(new)}", False
     if floating.left and floating.joined:
         return CHANGED, f"{compact_hosts(floating.left)} → {compact_hosts(floating.joined)}", False
     if floating.left or floating.joined:

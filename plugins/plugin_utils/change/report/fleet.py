@@ -146,7 +146,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
             continue
         if (modules or record.pins) and not record.error:
             fleet.hashes[host], fleet.pins[host] = {module.name: module.plan_sha256 for module in modules}, record.pins
-        evidence[host] = _in_container(record.evidence(), host, fleet.containers)
+        evidence[host] = _in_container(record, fleet.containers)
         if keys := loss_keys(evidence[host].traffic):
             fleet.losses[host] = keys
         _add_facts(fleet, host, modules)
@@ -174,13 +174,15 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     return fleet
 
 
-def _in_container(evidence: HostEvidence, host: str, containers: ContainerReview | None) -> HostEvidence:
-    """Return the evidence of a host with the names that a Molecule scenario accepts for it."""
+def _in_container(record: HostChanges, containers: ContainerReview | None) -> HostEvidence:
+    """Return the evidence of a host with the harms that a Molecule scenario knows, and the names that it accepts."""
+    evidence = record.evidence()
     if not containers:
         return evidence
     lost = {change.service_name for change in evidence.traffic.known_changes if change.is_loss}
-    accepted = [*evidence.gate.accepted, *lost.intersection(containers.left_by_pods.get(host, ()))]
-    return evidence._replace(gate=evidence.gate._replace(accepted=accepted))
+    accepted = [*evidence.gate.accepted, *lost.intersection(containers.left_by_pods.get(record.host, ()))]
+    harms = containers.harms_on(record.host) if "floating_ip" in record.by_module else []
+    return evidence._replace(gate=evidence.gate._replace(accepted=accepted), harms=[*evidence.harms, *harms])
 
 
 def _add_writers(fleet: Fleet, record: HostChanges) -> None:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.containers import ContainerReview
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.task_review import TaskChange
 from support.drivers.task_reviews import recorded_tasks, rulings_in, task_reviews
 from support.networks.own_pods import own_pods
@@ -92,12 +93,22 @@ def test_a_misspelled_pod_of_an_egress_entry_is_a_loss_with_both_names(base):
         entry["title"] for entry in review["entries"]}
 
 
-def test_the_name_of_a_service_accepts_the_range_that_blocks_it(base):
+def test_the_name_of_a_service_accepts_its_loss_through_another_entry(base):
     fleet, tasks = base
     blocking = edited(tasks[4], cidrs=["10.96.0.0/12", "10.244.1.7/32"])
-    for accepted, ruling in ((["default/web"], "refused"), (["default/web", WEB, "10.244.1.7/32"], "accepted")):
-        reviews = task_reviews(fleet, TaskChange([blocking], tasks[4:5], accepted))
-        print(reviews[0]["verdict"])
+    reviews = task_reviews(fleet, TaskChange([*tasks[:4], blocking], tasks[:5], ["default/web", WEB]))
+    print(reviews[0]["verdict"])
+    assert set(rulings_in(reviews).values()) == {"accepted"}
+
+
+def test_a_floating_ip_that_gets_a_made_up_pod_is_a_loss_with_both_names(base):
+    fleet, tasks = base
+    mapping = edited(tasks[2], mappings=[{"external": SMTP, "endpoint": "shop/web-0"}], cluster=None)
+    about = ContainerReview([], True, [], {}, {"node1": {SMTP: ["mail/smtp-0", "shop/web-0", True]}})
+    [review] = task_reviews(fleet, TaskChange([mapping, tasks[3]], tasks[2:4]), about)
+    [loss] = [entry for entry in review["entries"] if entry["loss"]]
+    assert rulings_in([review]) == {SMTP: "refused"}
+    assert loss["change"] == "pod mail/smtp-0 on node1 → shop/web-0 on node1"
 
 
 def test_a_closed_port_is_found_behind_many_moved_endpoints(tmp_path):
@@ -124,4 +135,4 @@ def test_a_floating_ip_that_moves_to_the_task_of_another_host_is_no_loss(tmp_pat
         fleet = site.fleet(tmp_path)
         earlier = tasks_of(fleet, on(1), writes=True)
         [review] = task_reviews(fleet, TaskChange(tasks_of(fleet, on(2)), earlier))
-    assert not review["verdict"]["harms"] and review["entries"][0]["change"] == "node1 → node2"
+    assert not review["verdict"]["harms"] and review["entries"][0]["change"] == "node1 → node2, pod 10.244.2.2"
