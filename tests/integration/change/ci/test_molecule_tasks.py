@@ -93,12 +93,12 @@ def test_a_misspelled_pod_of_an_egress_entry_is_a_loss_with_both_names(base):
         entry["title"] for entry in review["entries"]}
 
 
-def test_the_name_of_a_service_accepts_its_loss_through_another_entry(base):
+def test_the_name_of_a_module_accepts_a_loss_that_has_no_name(base):
     fleet, tasks = base
     blocking = edited(tasks[4], cidrs=["10.96.0.0/12", "10.244.1.7/32"])
-    reviews = task_reviews(fleet, TaskChange([*tasks[:4], blocking], tasks[:5], ["default/web", WEB]))
-    print(reviews[0]["verdict"])
-    assert set(rulings_in(reviews).values()) == {"accepted"}
+    reviews = task_reviews(fleet, TaskChange([blocking], tasks[4:5], ["service_loop_block"]))
+    assert rulings_in(reviews) == {"10.96.0.9 in the blocked range 10.96.0.0/12": "accepted", "10.244.1.7": "refused",
+                                   WEB: "refused"}
 
 
 def test_a_floating_ip_that_gets_a_made_up_pod_is_a_loss_with_both_names(base):

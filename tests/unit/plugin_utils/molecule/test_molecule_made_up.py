@@ -76,7 +76,7 @@ def test_only_a_pod_that_the_base_lacks_counts_as_made_up(before, after, change)
     (egress("billing/*", "192.0.2.50"), {**POOL, **egress("biling/*", "192.0.2.50")}, ["billing/pod-0"]),
     (egress("billing/*", "192.0.2.50"), egress("biling/*", "2001:db8::50"), ["billing/pod-0", "10.244.0.1"]),
     (egress("billing/*", "2001:db8::50"), egress("shop/*", "192.0.2.50"), ["billing/pod-0", "fd00:244::1"]),
-    (mapped("10.244.1.5"), {MAPPINGS: []}, ["10.244.1.5"])])
+    (mapped("10.244.1.5"), {**POOL, MAPPINGS: []}, ["10.244.1.5"])])
 def test_the_pods_of_the_base_go_on_running_so_that_the_review_sees_their_loss(before, after, pods):
     container = json.dumps(plan_of_change({"node1": before}, {"node1": after}).network["node1"]["pods"])
     assert all(f'"{pod}"' in container for pod in pods), container
