@@ -68,7 +68,11 @@ def _joined(module: str, tasks: Sequence[_Options]) -> list[_Options]:
     tasks = tasks[start:]
     if len(tasks) == 1 and (_is_exclusive(tasks[0]) or not _is_absent(tasks[0])):
         return [{**tasks[0], "exclusive": True} if "exclusive" in tasks[0] else tasks[0]]
-    tasks = [options for options in tasks if not (_is_exclusive(options) and _is_absent(options))]
+    return _with_joined_lists(module, [options for options in tasks
+                                       if not (_is_exclusive(options) and _is_absent(options))])
+
+
+def _with_joined_lists(module: str, tasks: list[_Options]) -> list[_Options]:
     lists = [option for its_module, option in ENTRY_LISTS.values() if its_module == module]
     if not (tasks and all(options.keys() & {*lists} & {*ENTRY_OPTIONS[module]} for options in tasks)):
         return tasks
