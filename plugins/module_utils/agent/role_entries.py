@@ -44,11 +44,14 @@ def role_entries(task: ModuleOptions, detection: Detection[ModuleOptions], store
     if is_role:
         return RoleEntries({"of_tasks": []})
     note = read_runtime_file(f"{ROLE}-{stored.module}") or _stored_note(task, stored)
-    if not note:
-        return RoleEntries()
+    return _after_task(task, detection, stored, note["of_tasks"]) if note else RoleEntries()
+
+
+def _after_task(task: ModuleOptions, detection: Detection[ModuleOptions], stored: Configuration,
+                of_tasks: Collection[str]) -> RoleEntries:
     last = recorded_params(stored.module) or stored.params or {}
     before, after = detection.entry_names() if detection.entry_names else _egress_names(task, last)
-    of_role = set(before).difference(note["of_tasks"])
+    of_role = set(before).difference(of_tasks)
     # If both runs have their entries from an export, the cluster has removed them.
     has_lists = task.has_inline_data or any(last.get(name) is not None for name in task.inline_inputs())
     return RoleEntries({"of_tasks": sorted(set(after) - of_role)} if of_role.intersection(after) else {},

@@ -12,7 +12,7 @@ import yaml
 from ansible.errors import AnsibleActionFail
 from ansible.template import Templar
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.gate import Gate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.judge.gate_variables import gate_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.look.host_record import HostRecord
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.pins import weaker_settings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.pin.window_settings import (
@@ -131,7 +131,7 @@ def test_the_role_warns_about_a_null_gate(warnings):
 
 @pytest.mark.parametrize("name", [name for name in VARIABLES if name.endswith("_refuse")])
 def test_the_gate_of_a_role_refuses_a_typo(name):
-    for check in (check_in_role, Gate.of):
+    for check in (check_in_role, gate_of):
         with pytest.raises(AnsibleActionFail, match=f"^{name}: 'loss' is not one of"):
             check(play(None, {name: ["loss"]}))
 
