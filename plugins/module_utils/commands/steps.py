@@ -60,12 +60,7 @@ def _answer(module: AnsibleModule) -> StepResult:
     remembering = update_stored(steps)
     differing: list[str] = []
     if module.params["writes"]:
-        # Unless they have nothing to change, these modules must still have the judged plan. Otherwise no step runs.
-        plans = module.params["plans"] or {}
-        differing = differing_steps([step for step in steps if step["name"] in plans], plans)
-        if not differing:
-            run.write(module.params["own_trials"], module.params["note"])
-        run.store_used_names(module.params["used_names"])
+        differing = _write(run, module.params)
     else:
         run.look()
         find_cut_bridges(run)
@@ -85,6 +80,16 @@ def _answer(module: AnsibleModule) -> StepResult:
             "noted_runs": read_noted_runs(module.params["noted_runs"]),
             "used_names": read_used_names(module.params["plain_names"]),
             "built_in": built_in, "untried": untried}
+
+
+def _write(run: StepsRun, params: Mapping[str, Any]) -> list[str]:
+    """Return the steps that have changes, but no longer the judged plan. With any, no step runs."""
+    plans = params["plans"] or {}
+    differing = differing_steps([step for step in params["steps"] if step["name"] in plans], plans)
+    if not differing:
+        run.write(params["own_trials"], params["note"])
+    run.store_used_names(params["used_names"])
+    return differing
 
 
 def _note_pods(rows: Sequence[Sequence[Any]] | None) -> None:

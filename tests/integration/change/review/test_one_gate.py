@@ -52,7 +52,7 @@ HARMLESS = [
     ("kube_nat_chains", lambda old, number: {**old, "new": f"10.96.1.{number}"}),
     ("calico_masq", lambda old, number: [*old, {"cidr": f"172.20.{number}.0/24", "masquerade": number % 2 == 0}]),
     ("floating_ip", lambda old, number: [*old, {"external": f"203.0.113.{number}", "endpoint": NAMES[7]}]),
-    ("service_loop_block", lambda old, number: [*old, f"172.21.{number}.0/24"]),
+    ("service_loop_block", lambda old, number: [*old, f"10.97.{number}.0/24"]),
     ("egress_nat", lambda old, number: [*old, {"from": "shop/*", "to": [f"198.18.{number}.0/24"],
                                                "address": "192.0.2.31"}]),
     ("ingress_filter", lambda old, number: [*old, {"ports": [9000 + number], "allow": []}])]
