@@ -48,9 +48,8 @@ def _findings(node: NodeState, addresses: Sequence[str], comparisons: Sequence[C
     known = KnownPools.of(chain(objects, *inline))
     in_sets = pools_in_sets(node, (change.after for change in JointChange(node, (names.TABLE,)).changes))
     by_pool = defaultdict(list)
-    for address in addresses:
-        if pool := known.pool_with(address, in_sets):
-            by_pool[pool].append(address)
+    for address, pool in sorted(known.pools_with(addresses, in_sets).items()):
+        by_pool[pool].append(address)
     for pool, pooled in by_pool.items():
         taken = addresses_with_pods(node, pooled)
         if taken:

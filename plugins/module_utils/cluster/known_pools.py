@@ -16,10 +16,11 @@ Only mappings are judged. For the floating IPs in the annotations of Pods, Calic
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from typing import Any, NamedTuple
 
-from ..netfilter.rules.addresses import parse_address, parse_network
+from ..trace.model.ranges import members
+from ..trace.model.values import address_number, network_ranges
 from .inside import networks_among, pod_cidrs
 from .lenient import mappings_among, value_at
 
@@ -45,12 +46,11 @@ class KnownPools(NamedTuple):
         """Return what both say."""
         return KnownPools(*([*own, *of_other] for own, of_other in zip(self, other)))
 
-    def pool_with(self, address: str, in_sets: Sequence[str]) -> str:
-        """Return the network that can give an address to a pod, or an empty text. ``in_sets``: the node's pools."""
-        candidates = list(self.open)
-        if not network_with(self.closed, address):
-            candidates += [*in_sets, *(() if self.open else self.pod_cidrs)]
-        return network_with(candidates, address)
+    def pools_with(self, addresses: Collection[str], in_sets: Sequence[str]) -> dict[str, str]:
+        """Return the network of each address that a pod can get. ``in_sets``: the node's pools."""
+        not_closed = set(addresses).difference(networks_with(self.closed, addresses))
+        return {**networks_with([*in_sets, *(() if self.open else self.pod_cidrs)], not_closed),
+                **networks_with(self.open, addresses)}
 
 
 def _is_open(pool: Any) -> bool:
@@ -58,7 +58,12 @@ def _is_open(pool: Any) -> bool:
     return value_at(pool, "spec", "disabled") is not True and isinstance(uses, list) and "Workload" in uses
 
 
-def network_with(networks: Iterable[str], address: str) -> str:
-    """Return the first of some networks that has an address; an empty text if none has."""
-    wanted = parse_address(address)
-    return next((network for network in networks_among(networks) if parse_network(network).contains(wanted)), "")
+def networks_with(networks: Iterable[str], addresses: Iterable[str]) -> dict[str, str]:
+    """Return the first of some networks that has an address, for each address that one has."""
+    texts = {address_number(address): address for address in addresses}
+    numbers, network_of = sorted(texts), dict[str, str]()
+    for network in networks_among(networks) if texts else ():
+        for address in map(texts.__getitem__, members(numbers, network_ranges(network))):
+            if (":" in address) == (":" in network):
+                network_of.setdefault(address, network)
+    return network_of

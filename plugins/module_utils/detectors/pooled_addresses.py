@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from ..cluster.known_pools import KnownPools, network_with
+from ..cluster.known_pools import KnownPools, networks_with
 from ..harms.cause import Cause
 from ..harms.harm import Harm, HarmKind
 
@@ -45,10 +45,8 @@ class NodePools(NamedTuple):
 
     def pooled(self, mapped: Collection[str], known: KnownPools) -> Iterator[PooledAddress]:
         """Yield those of the run's floating IPs that are in a pool."""
-        old = {*self.last_mapped, *self.with_rules}
-        for address in sorted(mapped):
-            if pool := known.pool_with(address, self.after):
-                # A pool that was only an exemption can also begin to be masqueraded.
-                is_new = pool in self.added or (pool in self.after and pool not in known.open)
-                was_covered = bool(network_with(self.before, address))
-                yield PooledAddress(address, pool, address in old, is_new and not was_covered)
+        old, covered = {*self.last_mapped, *self.with_rules}, networks_with(self.before, mapped)
+        for address, pool in sorted(known.pools_with(mapped, self.after).items()):
+            # A pool that was only an exemption can also begin to be masqueraded.
+            is_new = pool in self.added or (pool in self.after and pool not in known.open)
+            yield PooledAddress(address, pool, address in old, is_new and address not in covered)

@@ -23,12 +23,12 @@ def ip_pool(cidr=POOL, **spec):
     ([ip_pool(allowedUses=["LoadBalancer"])], [POOL], ""), ([ip_pool(allowedUses=["Tunnel"])], [POOL], ""),
     ([NODE], [], "10.245.1.0/24"), ([NODE, ip_pool("10.244.0.0/16")], [], "")])
 def test_the_network_that_can_give_an_address(objects, in_sets, expected):
-    assert KnownPools.of(objects).pool_with(ADDRESS, in_sets) == expected
+    assert KnownPools.of(objects).pools_with([ADDRESS], in_sets).get(ADDRESS, "") == expected
 
 
 def test_each_family_has_its_own_networks():
     known = KnownPools.of([NODE])
-    assert (known.pool_with("fd00:1::9", []), known.pool_with("::af5:109", [POOL])) == ("fd00:1::/64", "")
+    assert known.pools_with(["fd00:1::9", "::af5:109"], [POOL]) == {"fd00:1::9": "fd00:1::/64"}
 
 
 @pytest.mark.parametrize(("before", "added", "is_new"), [([], [POOL], True), ([POOL], [], False), ([], [], False),

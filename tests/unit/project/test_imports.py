@@ -28,6 +28,7 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
         "agent/commit_confirm/self_check", "agent/commit_confirm/trial_phase", "reconcile/iptables/route_localnet",
         "egress/module", "felix/floating_ips/module", "felix/floating_ips/entries", "agent/own_entries",
         "agent/follow/follow", "agent/last_rules", "agent/older_runs", "ingress/module",
+        "commands/commit_guard",
         "commands/node_agent", "commands/resident", "expectations/trials/sending", "cluster/fields",
         "expectations/expectation", "agent/commit_confirm/guard", "agent/commit_confirm/unattended",
         "runs/steps", "review/step_effects"))}
