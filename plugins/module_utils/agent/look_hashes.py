@@ -38,14 +38,12 @@ def with_hashes(result: RunResult, module: _Module, detection: Detection[ModuleO
     if not result.named_pods:
         return result._replace(desired_sha256=_digest(
             desired_texts(module, params, objects, context.node, context.families())))
-    others, facts = without_named_pods(params), dict(context.node.facts)
+    others = without_named_pods(params)
     desired = _digest([desired_texts(module, others, objects, context.node, context.families()), _entries(params)])
     if not names_pods(in_force):
         present: object = _changes(module, others, objects, context)
     else:
         present = _entries_unless_drift(module, in_force, objects if is_followed else None, context)
-    # These plans have noted other egress entries than those of the run, whose effects are compared later.
-    context.node.facts.update(facts)
     return result._replace(desired_sha256=desired,
                            sha256_beside_pods="" if present is None else _digest([present, desired]))
 
