@@ -1,7 +1,7 @@
 ---
 # Reviews what the modules' own tasks in a user's playbook leave on each host. It writes no rules.
 - name: Review the tasks of the modules
-  hosts: "{{ nodenet_hosts }}"
+  hosts: "{{ nodenet_hosts | default('nodenet_molecule') }}"
   gather_facts: false
   check_mode: true
   diff: true

@@ -27,7 +27,7 @@ from ..common.cluster.host_nodes import NodeIndex
 from ..common.selection.destinations import Destination
 from ..common.selection.same_machines import machines_in, same_machine_warnings
 from ..common.variables.expect_variables import read_expectations
-from ..common.variables.settings import CALICO_MODULES, EGRESS, INGRESS, has_own_list
+from ..common.variables.settings import CALICO_MODULES, EGRESS, INGRESS, has_own_list, prefix_of
 from .export import Export, Item, family, plain, value
 from .settings import ScenarioError, Settings
 from .variables import DESTINATION, TRAITS, UNLISTED, WITHOUT_EXPORT
@@ -62,7 +62,10 @@ class Node:
     @property
     def gets_rules(self) -> bool:
         """Whether the variables ask for any rules."""
-        is_on = self.switch("node_kube_nat", True) or any(map(self.runs_calico, CALICO_MODULES))
+        # Where no task of the modules runs, expectations still test the rest of the playbook, such as a firewall.
+        is_on = self.switch("node_kube_nat", True) or any(
+            self.runs_calico(module) and (self.switch(prefix_of(module), True) or self.expectations)
+            for module in CALICO_MODULES)
         may_get_rules = is_on or any(map(self.variables.get, (EGRESS, INGRESS))) or UNLISTED in self.variables
         return may_get_rules and self.variables.get("node_state") != "absent"
 

@@ -117,6 +117,12 @@ def test_kube_proxy_stands_in_unless_the_playbook_writes_services(roles, tasks, 
     assert [pod["shown_as"] for pod in plan.network["node2"]["pods"] if pod["shown_as"]] == ["mail/smtp-0"]
 
 
+def test_a_host_that_no_task_reaches_needs_no_check():
+    hosts = {name: with_writers({"variables": {}, "misspelled": {}}, HostWriters([], tasks))["variables"]
+             for name, tasks in (("node1", []), ("node2", [["floating_ip", {"mappings": [SMTP]}]]))}
+    assert [node.host for node in make_plan(ITEMS, hosts, Settings()).nodes] == ["node2"]
+
+
 def test_expectations_get_pods_and_those_of_the_base_keep_their_addresses():
     variables = {"calico_nat_floating_ip_mappings": [SMTP], "node_expect": [
         {"from": "shop/*", "to": "pod/db/main-0:5432", "name": "database"}, {"from": "pods", "to": "shop/web"}]}
