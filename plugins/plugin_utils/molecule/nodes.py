@@ -26,6 +26,7 @@ from ..change.judge.gate_variables import REFUSING, REPLACING
 from ..common.cluster.host_nodes import NodeIndex
 from ..common.selection.destinations import Destination
 from ..common.selection.same_machines import machines_in, same_machine_warnings
+from ..common.variables.blank_variables import is_role_default
 from ..common.variables.expect_variables import read_expectations
 from ..common.variables.settings import CALICO_MODULES, EGRESS, INGRESS, has_own_list, prefix_of
 from .export import Export, Item, family, plain, value
@@ -85,7 +86,8 @@ class Node:
         """What the variables of the inventory and of the plays refuse."""
         of_plays = [value(trait, "variables") or {} for trait in self.variables.get(TRAITS, {}).values()]
         lists = [(name, _as_list(value(variables, name))) for variables in (self.variables, *of_plays)
-                 for name in REFUSING if value(variables, name) is not None]
+                 for name in REFUSING if value(variables, name) is not None
+                 and not is_role_default(name, value(variables, name))]
         effects = sorted({str(effect).strip() for _name, effects in lists for effect in effects})
         return effects if REPLACING in dict(lists) else [*effects, BY_CAUSE]
 

@@ -9,15 +9,18 @@ import json
 
 import pytest
 import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variables.role_defaults import NODE_DEFAULTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.init.repository import (
     RepositoryError,
     find_additions,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.made_up import made_up_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.own_tasks import HostWriters, with_writers
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.playbook.playbook_files import not_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import TRAITS
 from support.samples.builders import endpoint, endpoint_slice, running_pod, service
 from support.samples.kept_proxy_repository import ITEMS
 from support.samples.user_repository import write_files
@@ -121,6 +124,11 @@ def test_a_host_that_no_task_reaches_needs_no_check():
     hosts = {name: with_writers({"variables": {}, "misspelled": {}}, HostWriters([], tasks))["variables"]
              for name, tasks in (("node1", []), ("node2", [["floating_ip", {"mappings": [SMTP]}]]))}
     assert [node.host for node in make_plan(ITEMS, hosts, Settings()).nodes] == ["node2"]
+
+
+def test_a_role_that_replaces_a_task_lifts_no_refusal():
+    with_role = {TRAITS: {"play 1": {"variables": {"node_refuse": NODE_DEFAULTS["node_refuse"]}}}}
+    assert Node("node1", with_role, {}).refused == Node("node1", {}, {}).refused
 
 
 def test_expectations_get_pods_and_those_of_the_base_keep_their_addresses():
