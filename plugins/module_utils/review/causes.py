@@ -155,8 +155,7 @@ class _Search:
         again = self._whole.without_plans()
         first = [change.before for change in again.changes]
         planned = list(self._plan(again, patches))
-        repairs = [step for step in planned if step.patches[-1].kind == DRIFT]
-        self.result["stray_rules"] = stray_rules(first, [repairs[-1].rules, planned[-1].rules]) if repairs else []
+        self.result["stray_rules"] = _stray_rules(first, planned)
         self.result["edited_entries"] = [[patch.run[0].name, entry] for step in planned for patch in step.patches
                                          if patch.kind in WITH_OBJECTS for entry in step.entries.all]
         only_patch = planned[0].patches[0] if sum(len(step.patches) for step in planned) == 1 else None
@@ -309,3 +308,9 @@ def _changed_entries(before: Sequence[RuleSet], after: Sequence[RuleSet]) -> _En
     old, new = entries_in(before), entries_in(after)
     return _Entries({entry for kind in {*old, *new}
                      for entry, _value in old.get(kind, {}).items() ^ new.get(kind, {}).items()})
+
+
+def _stray_rules(first: Sequence[RuleSet], planned: Sequence[_PlannedPatch]) -> list[list[str]]:
+    """Return chain and text of the node's rules that neither the last run nor this one has."""
+    repairs = [step for step in planned if step.patches[-1].kind == DRIFT]
+    return stray_rules(first, [repairs[-1].rules, planned[-1].rules]) if repairs else []

@@ -35,11 +35,12 @@ class AddressName(NamedTuple):
     changed_entry: str = ""
 
 
-def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[AddressName], wording: Wording = PLAIN) -> str:
+def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[AddressName], wording: Wording = PLAIN,
+                      mentioned: Ranges = ()) -> str:
     """Return a text such as ``the outside except 192.168.0.0/16``; empty if they are not most of any name's.
 
     Of overlapping names, the first one counts. The addresses of this node and single ones with rules of their own,
-    such as cluster IPs, are not mentioned as exceptions.
+    such as cluster IPs, are no exceptions unless they are in ``mentioned``.
     """
     parts: list[str] = []
     for name in names:
@@ -49,7 +50,7 @@ def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[Address
         if not inside:
             continue
         missing = subtract(name.addresses, union([inside, name.optional, rules.received]))
-        named = union(map(single, rules.named_addresses(missing)))
+        named = subtract(union(map(single, rules.named_addresses(missing))), mentioned)
         unnamed = subtract(missing, named)
         # An exception of several pods stays whole, although one of them has rules.
         missing = union(part for part in intervals(missing) if intersect(part, unnamed)) if name.is_inside else unnamed

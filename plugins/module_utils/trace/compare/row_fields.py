@@ -26,7 +26,7 @@ from .classes import Shares
 from .deciding_chains import chains_by_receiver
 from .destinations import is_translated
 from .difference import TrafficChange
-from .effects import Effect
+from .effects import OF_SOURCES, Effect
 from .entries import explaining_entries
 from .frontends import has_frontend
 from .host_ports import displaced_ports, is_incidental
@@ -196,7 +196,8 @@ def _connections(row: Row, content: RowContent, wording: Wording) -> tuple[str, 
     source = describe_sources(rules.before, remote, from_node, rules.addresses.pods, wording)
     senders = ""
     if remote != complement(rules.before.local):
-        senders = describe_by_names(rules.before, remote, comparison.destinations.other_names.all, wording)
+        senders = describe_by_names(rules.before, remote, comparison.destinations.other_names.all, wording,
+                                    () if wording is FOR_KEYS else _with_own_source(row, comparison))
     if senders:
         source = f"{senders}, {THIS_NODE}" if from_node else senders
     protocol = _protocol_suffix(row)
@@ -206,6 +207,13 @@ def _connections(row: Row, content: RowContent, wording: Wording) -> tuple[str, 
         return f"{listed} to {destination}", source, f"{everybody} to {destination}{protocol}"
     return (row.service or title or destination, source,
             f"{row.service} {title or destination}{protocol} from {source}".strip())
+
+
+def _with_own_source(row: Row, comparison: FamilyComparison) -> Ranges:
+    """Return the pods for which an entry chooses a source. A row about sources must name them as exceptions."""
+    if row.service or not OF_SOURCES.issuperset(row.effects):
+        return ()
+    return comparison.judge.sources.pods
 
 
 def _protocol_suffix(row: Row) -> str:

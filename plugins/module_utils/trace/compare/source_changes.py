@@ -21,7 +21,7 @@ from typing import NamedTuple
 from ...netfilter.errors import NetfilterError
 from ...netfilter.nftables import own_table
 from ...netfilter.nftables.egress_rules import KEEP, entry_name
-from ..model.ranges import ANY, Ranges, intersect, only
+from ..model.ranges import ANY, Ranges, intersect, only, union
 from ..model.values import address_range
 from .chosen_sources import ChosenSource, Connections, SourceChoices, changes_choices
 from .claims import floating_ips_in
@@ -58,6 +58,11 @@ class SourceChanges:
     @cached_property
     def _after(self) -> SourceChoices:
         return SourceChoices(self._rules.after)
+
+    @cached_property
+    def pods(self) -> Ranges:
+        """The addresses for which the old or the new rules choose a source."""
+        return union(choice.connections.sources for choice in (*self.before.all, *self._after.all))
 
     @cached_property
     def _changed(self) -> set[str]:

@@ -86,7 +86,7 @@ def egress_entry(edit: Edit, outlooks: Mapping[str, Outlook], rows: Sequence[Cau
     elif not (old and new):
         sign, detail = ADDED if new else REMOVED, _addresses(old or new, hosts)
     of_sources = [row for row in rows if OF_SOURCES.issuperset(row.change.effects)]
-    effects = [*_seen_sources(of_sources, hosts, old == new),
+    effects = [*_seen_sources(of_sources, hosts),
                *effect_lines([row for row in rows if not OF_SOURCES.issuperset(row.change.effects)], hosts)]
     return Entry(edit.kind, edit.title, hosts, detail, sign, effects, list(warnings_of([row.change for row in rows])),
                  names=[edit.name], subjects=[edit.name])
@@ -99,20 +99,18 @@ def _addresses_by_host(entry: str, outlooks: Mapping[str, Outlook]) -> list[dict
     return [{host: pair[side] for host, pair in values.items() if pair[side]} for side in (0, 1)]
 
 
-def _seen_sources(rows: Sequence[CausedChange], hosts: Sequence[str], names_pods: bool) -> Iterator[EffectLine]:
+def _seen_sources(rows: Sequence[CausedChange], hosts: Sequence[str]) -> Iterator[EffectLine]:
     """Yield a line for each pair of an old and a new source. Pods with other destinations get a line of their own."""
-    by_change: dict[tuple[bool, str], dict[str, list[CausedChange]]] = defaultdict(lambda: defaultdict(list))
+    by_pods = defaultdict(list)
     for row in rows:
         old, new = (source_of(outcomes, "the pod's address") for outcomes in (row.change.before, row.change.after))
-        by_change[row.change.is_loss, f"servers see {new} instead of {old}"][row.change.source].append(row)
-    for (is_loss, text), by_pods in by_change.items():
-        by_servers: dict[str, list[str]] = defaultdict(list)
-        for pods, own in by_pods.items():
-            by_servers[join_names(row.change.destination for row in own)].append(pods)
-        for servers, senders in by_servers.items():
-            clients = f" from {first_of(senders)}" if names_pods or len(by_servers) > 1 else ""
-            same = [row for pods in senders for row in by_pods[pods]]
-            yield _own_line(f"{text} in connections{clients} to {servers}", same, hosts)._replace(is_loss=is_loss)
+        by_pods[row.change.is_loss, f"servers see {new} instead of {old}", row.host, row.change.source].append(row)
+    by_servers: dict[tuple[bool, str, str], list[CausedChange]] = defaultdict(list)
+    for (is_loss, text, _host, _pods), own in by_pods.items():
+        by_servers[is_loss, text, join_names(row.change.destination for row in own)] += own
+    for (is_loss, text, servers), same in by_servers.items():
+        pods = join_names(row.change.source for row in same)
+        yield _own_line(f"{text} in connections to {servers} from {pods}", same, hosts)._replace(is_loss=is_loss)
 
 
 def _addresses(by_host: Mapping[str, str], hosts: Sequence[str]) -> str:

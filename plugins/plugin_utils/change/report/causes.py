@@ -236,15 +236,18 @@ class HostEdits:
             is_edited = kind == UNRECORDED or change.service_name in self._service_names
             service = (is_edited and change.service_name) or name
             edits = [self._service_edit(service)] if service else self._with_same_pod(change)
-        return edits or [self._other_objects(change, kind, module)]
+        return edits or self._without_entry(change, kind, module)
 
-    def _other_objects(self, change: Change, kind: str, module: str) -> Edit:
+    def _without_entry(self, change: Change, kind: str, module: str) -> list[Edit]:
+        """Return the edits for a cause that names no edited entry or Service."""
         if kind == UNRECORDED:
-            return _unknown(_NO_RECORD)
+            return [_unknown(_NO_RECORD)]
         has_other_source = self._is_of_outgoing(change) and OF_SOURCES.issuperset(change.effects)
         if kind == INSIDE or (module == "floating_ip" and has_other_source):
-            return _INSIDE
-        return Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))
+            return [_INSIDE]
+        # The connections of another entry can meet an egress entry between two steps of the search.
+        edits = self._subjects(change) if module == "egress_nat" and change.entries else []
+        return edits or [Edit(EntryKind.OBJECT, _OTHER_OBJECTS.get(module, "objects of the cluster"))]
 
     def _is_of_outgoing(self, change: Change) -> bool:
         return bool(change.entries) and self._with_keys.issuperset(change.entries)
@@ -355,5 +358,7 @@ def _option_edits(modules: Sequence[ModuleResult]) -> dict[tuple[str, str], Edit
 def _option_edit(module: str, option: Mapping[str, Any]) -> Edit:
     old, new = (format_value(option.get(f"typed_{side}", option[side])) for side in ("before", "after"))
     if option.get("variable"):
-        return Edit(EntryKind.OPTION, option["variable"], old, new, source=option.get("source", ""))
+        # A role also adds the pools and the cluster CIDR to this option, so its own variable may be unset.
+        name = "networks of pods in the variables" if option["name"] == "pod_networks" else option["variable"]
+        return Edit(EntryKind.OPTION, name, old, new, source=option.get("source", ""))
     return Edit(EntryKind.OPTION, module, old, new, option["name"], option.get("source", ""))
