@@ -386,10 +386,29 @@ releases:
         - 'All (can change rules) - Ingress entries also close IPv6 where ``disable_ipv6``
           is set, because one interface can still have it. Allow your IPv6 clients,
           and write again. ``node_families: [ipv4]`` leaves IPv6 open.'
+        - Change windows - A rollback that would lock Ansible out is refused. If you
+          have a console, use the command that it prints.
+        - Change windows - After a successful run without changes, a plain ``rollback``
+          exits with 2. Name the run in ``nodenet_rollback_run``.
+        - Diagnosis (audit) - ``verify`` fails if the pod of a floating IP stays on
+          no node, or on two. If a pod may be absent, add ``floating-ip-without-pod``
+          to ``nodenet_ignore``.
         - Input - If a route matches a secret, export again, and change the secret
           if it was committed.
+        - 'Modules - A task fails if it would remove an entry that a role has written.
+          Set ``exclusive: false``, or ``refuse: []``.'
+        - 'Modules - ``refuse: [losses]`` refuses the same losses as a role, and each
+          list but ``[]`` refuses a lockout. For the old behaviour, set ``refuse:
+          []``.'
         - Molecule - Earlier logs of the CI job can have decrypted values. Delete
           these logs, and change the secrets.
+        - Molecule - Own tasks get the role's verdict, under ``node_refuse``. A deleted
+          task and a floating IP that gets a made-up pod are losses. Accept them with
+          ``Accept-Loss``.
+        - Roles (review) - A review fails if an expectation names something that does
+          not exist. Correct it, or accept its name.
+        - Roles - A new floating IP in a pool of pods is refused, and so is a new
+          pool that covers one. Choose another address, or accept it.
         - Roles - A null or misspelled ``node_ingress`` stops a run. Correct it, or
           write ``[]``.
         - Roles - Run the role ``node`` once on each node with ingress entries, or
@@ -400,43 +419,19 @@ releases:
         - Roles - ``remove`` removes all that a node has stored, whatever the variables
           say. To keep a part, skip its tag in the role.
       bugfixes:
-        - Follow - a run that has read the cluster from the API writes its objects
-          beside an outdated follower, also if that follower has just saved its older
-          ones.
-        - Modules - Healing restores single deleted or replaced rules in Calico's
-          chains.
-        - Modules - On a node with many Services, a new pod gets its egress entry
-          and its floating IP much sooner, also while a run writes these Services.
-        - Modules - The holder of an announced address tells the router again when
-          another machine stops answering.
-        - Modules - With nft 0.9, ``allow`` can have a network that ends at the last
-          address.
-        - Modules - ``node_agent`` stays while entries name pods.
-        - Modules - ``nodenet-pods`` restarts after any signal, and runs while the
-          follower is stopped. Healing starts it, and a review shows that it is missing.
-        - Roles - A damaged file on a node stops only its own module at boot and in
-          healing. The others are restored.
-        - Roles - the result no longer says "not reached" for a node that an earlier
-          play of the command has changed.
+        - Modules - Healing restores single rules in Calico's chains, and starts ``nodenet-pods``.
+          A damaged file stops only its own module.
+        - Roles (review) - A misspelled pod is always a loss. A new node, a new pool
+          or a reboot is no longer drift.
+        - Roles - A write without an export also tries the cluster's DNS and API server.
       minor_changes:
-        - General - runs start sooner. The controller keeps the collection's bytecode
-          and the archive for nodes in ``~/.ansible/nodenet-code``, which you can
-          delete at any time.
-        - Modules - A long ``allow`` list no longer delays the rule of a new pod.
-        - Roles - A review finds the pods and routes of a node once for all modules,
-          and so do the trials before a write.
-        - Roles - The node agent's command ``open-filter`` ends a lockout in both
-          families, until the next write of the ingress entries.
-        - Roles - The tags ``ingress`` and ``egress`` select these entries. No tag
-          writes a floating IP without its filter.
-        - Roles - a write is faster. A node with changes keeps the collection's code
-          in one root process until it has had no request for 30 seconds, so that
-          later steps need not load it again. Check mode and runs without changes
-          start none.
-        - Roles - all hosts that try connections for a batch do that at the same time.
-          A write has half as many tasks, and some have new names. After a failure
-          on one node, the others of its batch skip their remaining checks and roll
-          back at once.
+        - Diagnosis (audit) - An audit without variables compares each node with what
+          it has stored.
+        - Roles - The node agent's command ``open-filter`` ends a lockout. The tags
+          ``ingress`` and ``egress`` select these entries.
+        - Roles - Writes are faster, and have half as many tasks, some with new names.
+          One root process serves a node's write, and the controller keeps bytecode
+          in ``~/.ansible/nodenet-code``.
       release_summary: A closed port stays closed, and an address stays with its pod.
         To upgrade, begin with the 1st and 2nd step below. Then follow the porting
         guide of each version after yours.
@@ -459,6 +454,7 @@ releases:
       - boot.yml
       - conductor.yml
       - follower.yml
+      - gate.yml
       - node.yml
       - plan.yml
       - pods.yml
