@@ -12,6 +12,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.agent.last_applied import MODULE_ORDER
+from ..module_utils.netfilter.nftables.own_table import INGRESS_MODULE
 from ..module_utils.runs.internal_options import packed
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
@@ -27,7 +28,7 @@ from ..plugin_utils.common.node.run_addresses import OPTION, hosts_option, node_
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.terminal import escaping, show_warning
 from ..plugin_utils.common.variables.access import NOT_THROUGH_PODS, wants_pod
-from ..plugin_utils.common.variables.settings import Options, Variables
+from ..plugin_utils.common.variables.settings import KUBE_PROXY, Options, Variables
 
 
 class ActionModule(ActionBase):
@@ -105,7 +106,10 @@ class ActionModule(ActionBase):
     def with_defaults_of_task(self, module: str, options: Options, variables: Variables) -> Options:
         """Return the options with the defaults that only a user's own task has. Raises ``AnsibleActionFail``."""
         values = {**options.values, **loop_options(self._task, module, options.values, variables.raw)}
-        if values.get("refuse", True) and values.get("state", "present") == "present":
+        state = values.get("state", "present")
+        # A removal can take the entries of a role, but ingress entries and Services are removed without a question.
+        is_judged = state == "present" or (state == "absent" and module not in (INGRESS_MODULE, KUBE_PROXY))
+        if values.get("refuse", True) and is_judged:
             values["default_refusal"] = {"connection": server_of(self, variables),
                                          "remembers": boolean(values.get("remember"), strict=False)}
         return options._replace(values=values)

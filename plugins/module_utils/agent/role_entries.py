@@ -37,14 +37,15 @@ class RoleEntries(NamedTuple):
 def role_entries(task: ModuleOptions, detection: Detection[ModuleOptions], stored: Configuration,
                  is_role: bool) -> RoleEntries:
     """Return the answer for a run. ``stored``: the configuration before it."""
-    removes_all = task.state == "absent" and task.exclusive and not task.families
     only_plans = task.check_mode and task.default_refusal is None
-    if stored.module not in (*ENTRY_MODULES, EGRESS_MODULE) or removes_all or only_plans:
+    if stored.module not in (*ENTRY_MODULES, EGRESS_MODULE) or only_plans:
         return RoleEntries()
+    removes_all = task.state == "absent" and task.exclusive and not task.families
     if is_role:
-        return RoleEntries({"of_tasks": []})
+        return RoleEntries({} if removes_all else {"of_tasks": []})
     note = read_runtime_file(f"{ROLE}-{stored.module}") or _stored_note(task, stored)
-    return _after_task(task, detection, stored, note["of_tasks"]) if note else RoleEntries()
+    entries = _after_task(task, detection, stored, note["of_tasks"]) if note else RoleEntries()
+    return entries._replace(note={}) if removes_all else entries
 
 
 def _after_task(task: ModuleOptions, detection: Detection[ModuleOptions], stored: Configuration,
@@ -52,10 +53,16 @@ def _after_task(task: ModuleOptions, detection: Detection[ModuleOptions], stored
     last = recorded_params(stored.module) or stored.params or {}
     before, after = detection.entry_names() if detection.entry_names else _egress_names(task, last)
     of_role = set(before).difference(of_tasks)
-    # If both runs have their entries from an export, the cluster has removed them.
-    has_lists = task.has_inline_data or any(last.get(name) is not None for name in task.inline_inputs())
     return RoleEntries({"of_tasks": sorted(set(after) - of_role)} if of_role.intersection(after) else {},
-                       sorted(of_role.difference(after)) if has_lists and task.state == "present" else ())
+                       () if _is_asked_for(task, last) else sorted(of_role.difference(after)))
+
+
+def _is_asked_for(task: ModuleOptions, last: Mapping[str, Any]) -> bool:
+    """Return whether the user or the cluster means each entry that a task removes."""
+    if task.state == "absent":
+        # With a list, it still removes all entries, which users do not expect.
+        return not (task.exclusive and any(getattr(task, name) for name in task.inline_inputs()))
+    return not task.has_inline_data and all(last.get(name) is None for name in task.inline_inputs())
 
 
 def record_role_note(module: str, note: Mapping[str, Any]) -> None:
@@ -79,5 +86,5 @@ def _egress_names(task: ModuleOptions, last: Mapping[str, Any]) -> tuple[Collect
         old, new = (read_entries(params.get("entries") or (), []) for params in (last, task.to_params()))
         managed = task.families or FAMILIES
         return addresses_by_name(old, FAMILIES), {**addresses_by_name(old, set(FAMILIES).difference(managed)),
-                                                  **addresses_by_name(new if task.state == "present" else (), managed)}
+                                                  **addresses_by_name(new, managed)}
     return (), ()

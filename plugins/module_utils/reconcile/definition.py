@@ -79,7 +79,7 @@ class Detection(Generic[Params_co]):
     newer: NewerVersion | None = None
     #: Return the record of the entries that the node has after the run. None if the module has no entries.
     record: Callable[[], Mapping[str, Any]] | None = None
-    #: Return the names of these entries before and after the run.
+    #: Return the names of the entries before the run, and of those that it keeps or names.
     entry_names: Callable[[], tuple[Collection[str], Collection[str]]] | None = None
     #: True if a task for single entries changes one. That is a write for the guard, even if no rule changes.
     changes_entries: bool = False

@@ -18,7 +18,7 @@ from ...cluster.input import cluster_objects
 from ...netfilter.errors import NetfilterError
 from ...netfilter.model import FAMILIES
 from ...reconcile.definition import EarlierRuns
-from .kind import Contents, EntryKind, Options, of_families, with_entries
+from .kind import Contents, Entries, EntryKind, Options, of_families, with_entries
 
 
 class RecordedEntries(NamedTuple):
@@ -61,12 +61,15 @@ def new_record(kind: EntryKind[Options], options: Options, objects: Sequence[Any
 
 def entry_names(kind: EntryKind[Options], options: Options, objects: Sequence[Any], families: Sequence[str],
                 earlier: EarlierRuns) -> tuple[Collection[str], Collection[str]]:
-    """Return the addresses or networks of the entries before and after such a run."""
-    before: Collection[str] = ()
+    """Return the addresses or networks of the entries before such a run, and of those that it keeps or names."""
+    before: Entries = {}
+    named: Entries = {}
+    # The module reports an invalid list, and a task must be able to replace a damaged configuration.
     with suppress(ValueError):
         before = recorded_entries(kind, options, earlier).contents.entries
-    record = new_record(kind, options, objects, families, earlier)
-    return before, recorded_entries(kind, options, EarlierRuns(record=record)).contents.entries
+        named = kind.read(options, objects, []).entries
+    return before, {**of_families(before, [family for family in FAMILIES if family not in families]),
+                    **of_families(named, families)}
 
 
 def _of_params(kind: EntryKind[Options], task: Options, params: Mapping[str, Any]) -> RecordedEntries:

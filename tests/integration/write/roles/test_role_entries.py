@@ -65,6 +65,9 @@ def test_a_task_replaces_only_the_entries_of_tasks(tmp_path, is_stored):
                 site.forget_the_records()
             assert not site.error(module, of_role, third)
             assert name in site.error(module, third)
+            assert name in site.error(module, third, state="absent")
+            assert not site.error(module, of_role, state="absent", check=True)
+            assert not site.error(module, state="absent", check=True)
             assert not site.error(module, third, refuse=[])
             assert not site.error(module, of_role) + site.error(module, second)
 
