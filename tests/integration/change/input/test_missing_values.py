@@ -83,7 +83,7 @@ def test_only_an_empty_list_removes_anything(tmp_path, nft_node, module):
 
     # ansible-core 2.18 keeps the null of a plain variable. It turns that of any other expression into an empty text.
     arguments = {option: f"{{{{ given_{option} }}}}" for option in {*written, *lists}}
-    plans = outcomes(fleet, {f"metal.nodenet.{module}": arguments})
+    plans = outcomes(fleet, {f"metal.nodenet.{module}": {**arguments, "refuse": []}})
     role = "kube_nat" if module == KUBE else "calico_nat"
     fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": [f"metal.nodenet.{role}"]}])
     messages = failures(fleet.run("site.yml", "--check").failed())
