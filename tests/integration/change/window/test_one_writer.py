@@ -44,7 +44,8 @@ def test_a_probe_task_rolls_back_without_the_diagnosis_with_another_strategy_and
         check=False)
     assert str(top) in done.stdout and "No module named" not in done.stdout + done.stderr
     assert json.loads(done.stdout)["stats"]["node1"]["failures"] == 1
-    assert "\n2 nodes: 1 rolled back, 1 not reached\n\nCorrect the cause" in done.stderr
+    assert "\n2 nodes: 1 rolled back, 1 not reached\n\nNot tried on node1: the API server and DNS" in done.stderr
+    assert "\n\nCorrect the cause" in done.stderr
     assert "run_once" not in done.stderr
     assert "10.244.1.5" in (tmp_path / "probed").read_text() and ":KUBE-" not in str(fleet.saves())
     assert list(tmp_path.glob("tmp/nodenet-*")) == []
