@@ -89,9 +89,9 @@ options:
         if connections would fail that could work before.
       - By default, a task refuses to remove an entry that a role has written, to block the pods, a routed network or a
         host that connections use, and to let more clients through an ingress entry. A list replaces that default.
-        With V(losses), the task refuses what a role refuses with C(node_refuse=losses) on this host.
-      - Unless the list is empty, a task also refuses to take the address and port of Ansible's connection, and an
-        address for which another machine answers. V([]) refuses only an ingress entry that locks Ansible out.
+        With V(losses), the task refuses what a role refuses with C(node_refuse=losses) on this host. Unless the list
+        is empty, a task also refuses to take the address and port of Ansible's connection, and an address for which
+        another machine answers. V([]) refuses only an ingress entry that locks Ansible out.
     type: list
     elements: str
     choices: [dropped, rejected, untranslated, unknown, unmasqueraded, unblocked, masqueraded, endpoints, affinity,

@@ -326,9 +326,6 @@ argument_specs:
           - Effects on new connections that a run must not have. For example, with
             V(losses) the task fails before it writes if connections would fail
             that could work before.
-          - Unless the list is empty, a task also refuses to take the address and
-            port of Ansible's connection, and an address for which another machine
-            answers. V([]) refuses only an ingress entry that locks Ansible out.
           - The default is C(node_refuse).
           - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
             V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
