@@ -123,7 +123,6 @@ def test_the_follower_changes_no_rules_of_kube_proxy(nft_agent, tmp_path, mode, 
         assert all_rules(agent.node) == before
 
 
-@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("has_restarted", "takeover", "is_restored"), [
     (False, False, True), (True, False, False), (True, True, True)])

@@ -44,7 +44,6 @@ def test_newer_objects_do_not_displace_the_last_change(nft_agent, is_guarded):
     assert everything(agent.node) == before
 
 
-@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("is_confirmed", [True, False])
 def test_a_rollback_restores_no_rules_of_a_module_that_has_only_stored_options(nft_agent, tmp_path, is_confirmed):
