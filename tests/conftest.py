@@ -52,6 +52,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     preloading.is_allowed = has_many_agents and not item.get_closest_marker("play")
     # For the programs that a test starts by itself.
     os.environ["PYTHONPATH"] = preloading.WITH_CACHE if preloading.is_allowed else preloading.PACKAGES
+    os.environ["TEST_PYTHON_SERVER"] = preloading.agent_server() if preloading.is_allowed else ""
 
 
 def pytest_collection_finish() -> None:

@@ -14,6 +14,7 @@ import gc
 import importlib
 import io
 import json
+import marshal
 import os
 import shutil
 import signal
@@ -35,6 +36,7 @@ from ansible.module_utils import basic
 from ansible.parsing.dataloader import DataLoader
 from ansible.plugins import loader, strategy
 from ansible.utils.path import cleanup_tmp_file
+from jinja2 import Environment
 
 _PLUGINS = "ansible_collections.metal.nodenet.plugins"
 #: It reads the state of its run when it is imported.
@@ -42,6 +44,7 @@ _SUMMARY = f"{_PLUGINS}.plugin_utils.change.role.summary"
 _NETNS = "metal.nodenet.netns"
 _FROM_TEST, _TO_TEST = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "w")
 _LIBC = ctypes.CDLL(None, use_errno=True)
+_TEMPLATES: dict[tuple[str, bool], Any] = {}
 
 
 def _plugin(name: str) -> Any:
@@ -224,7 +227,21 @@ def _run(argv: list[str], folder: str, environment: dict[str, str], output: list
         os._exit(code)
 
 
+def _compile_once(environment: Any, source: Any, *arguments: Any, **options: Any) -> Any:
+    """Replace the method that compiles a template of Ansible. Later runs get the code, too."""
+    from ansible._internal._templating._jinja_bits import _TemplateCompileContext
+
+    context = _TemplateCompileContext.current(optional=True)
+    if arguments or options or environment.overlayed or not context or not isinstance(source, str):
+        return Environment.compile(environment, source, *arguments, **options)
+    if (key := (ascii(source), context.escape_backslashes)) not in _TEMPLATES:
+        _TEMPLATES[key] = Environment.compile(environment, source)
+        Path(C.DEFAULT_LOCAL_TMP, f"{len(_TEMPLATES)}.template").write_bytes(marshal.dumps((key, _TEMPLATES[key])))
+    return _TEMPLATES[key]
+
+
 def _load_ansible() -> None:
+    importlib.import_module("ansible._internal._templating._jinja_bits").AnsibleEnvironment.compile = _compile_once
     loader.init_plugin_loader()
     warnings.filterwarnings("ignore", "AnsibleCollectionFinder has already been configured")
     # Not the vars plugins: Ansible would take them for set up, and read no host_vars and group_vars.
@@ -286,6 +303,7 @@ def _serve() -> None:
         if not (child := os.fork()):
             _run(**json.loads(request))
         code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
+        _TEMPLATES.update(marshal.loads(path.read_bytes()) for path in Path(C.DEFAULT_LOCAL_TMP).glob("*.template"))
         shutil.rmtree(C.DEFAULT_LOCAL_TMP, ignore_errors=True)
         _tell(code=code)
 

@@ -59,13 +59,12 @@ class Agent:
 
     def run(self, *words: str, environment: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
         """Run the agent in a fork of ``node_python.py``, or else in a Python that has only its standard library."""
-        command, fork = self.command(*words), {}
+        command = self.command(*words)
         if preloading.is_allowed:
             del command[command.index("-I"):command.index(str(self.sent))]
-            fork = {"PYTHONPATH": preloading.WITH_CACHE, "TEST_PYTHON_SERVER": preloading.agent_server()}
         return subprocess.run(
             command, capture_output=True, text=True, check=False,
-            env={**os.environ, "PATH": f"{os.environ['PATH']}:{_SBIN}", **fork, **(environment or {})})
+            env={**os.environ, "PATH": f"{os.environ['PATH']}:{_SBIN}", **(environment or {})})
 
     def ok(self, *words: str, environment: Mapping[str, str] | None = None) -> str:
         """Run the agent, which must succeed, and return its log."""

@@ -1,13 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A server that runs the commands of ``Agent.run`` in forks of one process, which has imported the node agent.
+"""A server that runs the commands of ``Agent.run`` and of guards in forks of one process with the imported agent.
 
-A new Python spends two thirds of a command's time on imports. So the Python that ``Agent.run`` starts only connects to
-this server (``site/sitecustomize.py``). A fork takes its namespaces, environment, directory and standard streams, runs
-the command, and returns the exit code. If one of the two is killed, the other ends too.
-
-A Python with another archive, path, privileges or limits runs its command itself.
+A new Python spends two thirds of a command's time on imports. So it only connects to this server
+(``site/sitecustomize.py``). A fork takes its namespaces, environment, directory and standard streams, runs the command,
+and returns the exit code. If one of the two is killed, the other ends too. The fork replaces a client that a guard has
+detached. A Python with another archive, path, privileges or limits runs its command itself.
 """
 
 from __future__ import annotations
@@ -29,10 +28,16 @@ import tempfile
 import traceback
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.module_utils.code_archive import CodeArchive
+
 
 def serve(listener: socket.socket, archive: bytes) -> None:
     """Answer clients until standard input is closed."""
-    _import_archive(archive)
+    code = CodeArchive(archive)
+    code.install()
+    for name in code._paths:
+        importlib.import_module(name)
+    sys.meta_path.remove(code)
     gc.freeze()
     signal.signal(signal.SIGCHLD, _reap)
     while sys.stdin not in select.select([listener, sys.stdin], [], [])[0]:
@@ -53,44 +58,41 @@ def _reap(*_arguments: object) -> None:
             pass
 
 
-def _import_archive(data: bytes) -> None:
-    from ansible_collections.metal.nodenet.plugins.module_utils.code_archive import CodeArchive
-
-    archive = CodeArchive(data)
-    archive.install()
-    for name in archive._paths:
-        importlib.import_module(name)
-    sys.meta_path.remove(archive)
-
-
 def _answer(client: socket.socket, archive: bytes) -> None:
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     pid, _user, _group = struct.unpack("3i", client.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
     message, streams, _flags, _address = socket.recv_fds(client, 65536, 3)
     process = Path(f"/proc/{pid}")
     sys.argv[:] = os.fsdecode(message).split("\0")[:-1]
-    is_other_agent = Path(sys.argv[0]).read_bytes() != archive
-    if is_other_agent or _restrictions(process) != _restrictions(Path("/proc/self")):
+    if Path(sys.argv[0]).read_bytes() != archive or _restrictions(process) != _restrictions(Path("/proc/self")):
         client.sendall(b"refused")
         return
+    if is_detached := os.getsid(pid) == pid:
+        os.setsid()
+        # Tests find a timer by its command line. These fields are the addresses of this process's own.
+        start, end = map(int, Path("/proc/self/stat").read_text().split()[47:49])
+        ctypes.memmove(start, (process / "cmdline").read_bytes().ljust(end - start, b"\0"), end - start - 1)
     _take_surroundings(process)
-    # When the client ends, the kernel sends SIGIO, which ends this process.
-    fcntl.fcntl(client, fcntl.F_SETOWN, os.getpid())
-    fcntl.fcntl(client, fcntl.F_SETFL, os.O_ASYNC)
+    if is_detached:
+        client.sendall(b"0")
+    else:
+        # When the client ends, the kernel sends SIGIO, which ends this process.
+        fcntl.fcntl(client, fcntl.F_SETOWN, os.getpid())
+        fcntl.fcntl(client, fcntl.F_SETFL, os.O_ASYNC)
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
         os.close(stream)
     code = _run_command()
     atexit._run_exitfuncs()
-    sys.stdout.flush()
-    sys.stderr.flush()
-    client.sendall(b"%d" % code)
+    sys.stdout.flush(), sys.stderr.flush()
+    if not is_detached:
+        client.sendall(b"%d" % code)
 
 
 def _restrictions(process: Path) -> list[object]:
     """Return the properties of a process that a fork does not take from its client."""
     status = re.findall(r"^(?:Uid|Gid|Umask|Cap\w+|NoNewPrivs|Seccomp):.*", (process / "status").read_text(), re.M)
-    links = [os.readlink(process / name) for name in ("ns/user", "ns/uts")]
+    links = [os.readlink(process / name) for name in ("ns/user", "ns/uts", "ns/time")]
     root = (process / "root").stat()
     # The same program has other packages outside the virtual environment.
     python = (process / "cmdline").read_bytes().partition(b"\0")[0]
@@ -119,18 +121,13 @@ def _take_surroundings(process: Path) -> None:
 def _run_command() -> int:
     """Return the exit code of the agent."""
     try:
-        sys.exit(sys.modules["nodenet.module_utils.commands.cli"].main())
+        return sys.modules["nodenet.module_utils.commands.cli"].main()
     except SystemExit as stop:
-        if not isinstance(stop.code, str):
-            return stop.code or 0
-        print(stop.code, file=sys.stderr)
-        return 1
+        return int(stop.code or 0)
     except Exception:
         traceback.print_exc()
         return 1
 
 
 if __name__ == "__main__":
-    # The other files of this folder must not hide modules of Python.
-    del sys.path[0]
     serve(socket.socket(fileno=int(sys.argv[1])), sys.stdin.buffer.read(int(sys.argv[2])))

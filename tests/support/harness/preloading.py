@@ -20,7 +20,7 @@ SITE = Path(__file__).parents[1] / "site"
 PACKAGES = os.environ.get("PYTHONPATH", "")
 #: The same with the cache for compiled code.
 WITH_CACHE = f"{SITE}:{PACKAGES}".rstrip(":")
-#: Whether ``Agent.run`` may use a fork of ``node_python.py`` in the present test. See ``tests/conftest.py``.
+#: Whether the node agent may run in a fork of ``node_python.py`` in the present test. See ``tests/conftest.py``.
 is_allowed = False
 
 
@@ -45,8 +45,10 @@ def _node_server() -> tuple[tempfile.TemporaryDirectory[str], subprocess.Popen[b
 
     folder, archive = tempfile.TemporaryDirectory(prefix="nodenet-python-"), agent_archive()[0]
     with socket.create_server(f"{folder.name}/socket", family=socket.AF_UNIX) as listener:
+        # The last argument is the room for the command line of a client.
         server = subprocess.Popen(
-            [sys.executable, Path(__file__).with_name("node_python.py"), str(listener.fileno()), str(len(archive))],
+            [sys.executable, "-P", Path(__file__).with_name("node_python.py"), str(listener.fileno()),
+             str(len(archive)), " " * 2048],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=[listener.fileno()], start_new_session=True,
             env={**os.environ, "PYTHONPATH": WITH_CACHE})
     server.stdin.write(archive)

@@ -15,7 +15,7 @@ import sys
 def run_on_server() -> None:
     """Let ``support/harness/node_python.py`` run the command of this process, and exit. Return if it cannot."""
     server = _socket.socket(_socket.AF_UNIX)
-    if server.connect_ex(os.environ.get("TEST_PYTHON_SERVER", "/nonexistent")) != 0:
+    if server.connect_ex(os.environ.get("TEST_PYTHON_SERVER") or "/nonexistent") != 0:
         return
     streams = b"".join(number.to_bytes(4, sys.byteorder) for number in range(3))
     server.sendmsg([os.fsencode(f"{word}\0") for word in sys.argv], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, streams)])
@@ -27,8 +27,9 @@ def run_on_server() -> None:
         os._exit(int(answer))
 
 
-# The program of ``Agent.run``
-if os.path.basename(sys.argv[0]) == "sent.pyz":
+# The program of ``Agent.run``, and the commands that a guard starts
+if os.path.basename(sys.argv[0]) == "sent.pyz" or sys.argv[1:4:2] in (["--state-dir", "check"],
+                                                                      ["--state-dir", "roll-back"]):
     run_on_server()
 # Imports create many objects and no garbage.
 gc.set_threshold(100_000)

@@ -51,7 +51,8 @@ def persist(agent: Agent, shims: Shims, **arguments: Any) -> dict[str, Any]:
     shims.add("systemctl", "echo enabled; echo ActiveState=active")
     return agent.node.module(module=_persist_rules, state_dir=str(agent.folder), agent=str(agent.sent),
                              agent_sha256=agent.sha256, units="always", unit_dir=str(shims.folder),
-                             environment={**shims.environment, "PYTHONPATH": str(SITE)}, **arguments)
+                             environment={**shims.environment, "PYTHONPATH": str(SITE), "TEST_PYTHON_SERVER": ""},
+                             **arguments)
 
 
 @pytest.mark.usefixtures("real_timer")
