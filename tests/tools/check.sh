@@ -2,7 +2,7 @@
 # Runs checks and tests in sections, and stops at the first section that fails.
 #
 #   check.sh lint CHECKS    static checks: fast, slow or scenarios
-#   check.sh demo           the demo
+#   check.sh demo           the demo. It fails if it prints more lines than the variable MOST_LINES allows
 #   check.sh test [AREAS]   the fast static checks, and the tests that are not marked as slow. AREAS: like write,change
 #   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests
 #
@@ -121,7 +121,13 @@ case $what in
         for checks in "${@:2}"; do "${checks}_checks"; done
         ;;
     demo)
-        unshare --mount --net --pid --fork --kill-child --mount-proc python tests/tools/demo/run.py
+        demo=(unshare --mount --net --pid --fork --kill-child --mount-proc python tests/tools/demo/run.py)
+        if [ -z "${MOST_LINES:-}" ]; then
+            "${demo[@]}"
+        else
+            "${demo[@]}" 2>&1 | tee "$work/demo"
+            [ "$(wc -l <"$work/demo")" -le "$MOST_LINES" ] || { echo "The demo has over $MOST_LINES lines." >&2; exit 1; }
+        fi
         ;;
     test)
         select_areas "${@:2}"

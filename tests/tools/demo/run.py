@@ -86,8 +86,11 @@ def main() -> None:
         sys.exit("The write has failed, but not for a broken connection.")
     connect(is_changed=False)
 
+    page = Path("refused/review.html").resolve()
+    if "blocked range 203.0.113.0/24" not in page.read_text(encoding="utf-8"):
+        sys.exit(f"{page} does not show the refused range.")
     step("The demo has succeeded. Its nodes are removed. Open the page of the refused review in a browser:")
-    print(Path("refused/review.html").resolve(strict=True))
+    print(page)
 
 
 def step(title: str) -> None:

@@ -111,10 +111,10 @@ def _listed(*arguments: str) -> list[str]:
 
 def test_each_run_of_ci_has_all_its_commands(checkout) -> None:
     assert _ci(checkout) == _ci(checkout) == (0, _listed())
-    assert {"test", "slow", "lint CHECKS=slow", "demo", "molecule SCENARIO=floating_ip"} <= {*_listed()}
+    assert {"test", "slow", "lint CHECKS=slow", "demo MOST_LINES=150", "molecule SCENARIO=floating_ip"} <= {*_listed()}
 
 
-@pytest.mark.parametrize("failing", ["slow", "demo", "lint CHECKS=slow"])
+@pytest.mark.parametrize("failing", ["slow", "demo MOST_LINES=150", "lint CHECKS=slow"])
 def test_ci_fails_if_a_step_fails(checkout, failing) -> None:
     assert _ci(checkout, failing=failing) == (1, _listed())
 

@@ -10,9 +10,7 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 from contextlib import ExitStack
-from pathlib import Path
 
 import pytest
 from support.harness.first_steps import section_of
@@ -53,17 +51,6 @@ def test_the_readme_the_guide_and_the_page_on_modules_run_in_one_directory(tmp_p
         ("Review and write", works), ("Undo", fails), ("Run again", listed + works), ("Remove", fails))]
     wrong = wrong_outputs("".join([nodes, readme, fails, driver_setup(), *guide, modules]), tmp_path)
     assert not wrong, "".join(f"The page has:\n{block.text}The output is:\n{printed}" for block, printed in wrong)
-
-
-@pytest.mark.play
-@pytest.mark.timeout(1800)
-def test_the_demo_is_short_and_ends_with_the_page_of_its_plan(tmp_path):
-    environment = {**os.environ, "TMPDIR": str(tmp_path)}
-    printed = subprocess.run([TOP / "tests/tools/check.sh", "demo"], env=environment,
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    lines = printed.stdout.splitlines()
-    assert printed.returncode == 0 and len(lines) <= 150, printed.stdout
-    assert "blocked range 203.0.113.0/24" in Path(lines[-1]).read_text(encoding="utf-8")
 
 
 @pytest.mark.slow
