@@ -1,18 +1,19 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Templates and shell commands in objects are never executed. Tested with the real ansible-playbook."""
+"""Templates and shell commands in objects are never executed. Tested with Ansible."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 from fuzz import clusters
+from support.drivers.own_tasks import drive_plays
 from support.fakes.cluster_api import TOKEN, api_server
 from support.harness.node import Node, node
 from support.harness.playbooks import PlaybookRun, run_plays
@@ -65,8 +66,9 @@ def one() -> Iterator[Node]:
         yield empty
 
 
-def run(one: Node, folder: Path, tasks: list[dict[str, Any]], **variables: Any) -> PlaybookRun:
-    done = run_plays(folder, [{"hosts": "all", "vars": variables, "tasks": tasks}], {"node-1": one}, "--diff", "-vv")
+def run(one: Node, folder: Path, tasks: list[dict[str, Any]], way: Callable[..., PlaybookRun] = run_plays,
+        **variables: Any) -> PlaybookRun:
+    done = way(folder, [{"hosts": "all", "vars": variables, "tasks": tasks}], {"node-1": one}, "--diff", "-vv")
     assert "Traceback" not in done.text, done.text
     return done
 
@@ -112,7 +114,7 @@ def test_templates_and_commands_in_objects_are_not_executed(one: Node, tmp_path:
     assert " changed=5 " in done.stdout, done.stdout[-2000:]
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_templates_in_error_messages_are_not_executed(one: Node, tmp_path: Path) -> None:
     marker, proof = tmp_path / "pwned", tmp_path / "proof"
     # Prove that the attack works: in a playbook, the same text is a template.
@@ -130,7 +132,7 @@ def test_templates_in_error_messages_are_not_executed(one: Node, tmp_path: Path)
         if place[0] is meta:
             tasks += [{SNAPSHOT: {"file": f"{number}.json", "dest": str(tmp_path / "snapshots")}, "register": "result",
                        "ignore_errors": True}, show("result")]
-    done = run(one, tmp_path, tasks)
+    done = run(one, tmp_path, tasks, drive_plays)
     assert done.code == 0, done.text
     assert proof.exists()
     assert not marker.exists()

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +15,7 @@ from support.drivers.role import DrivenFleet, drive
 from support.fakes.cluster_api import TOKEN, cluster_api, create_certificates, tls_api_server
 from support.harness.agent import Agent
 from support.harness.follower import apply_cluster, followed_cluster, follower
-from support.harness.playbooks import PlaybookRun, run_playbook, write_inventory
+from support.harness.playbooks import PlaybookRun, write_inventory
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
 pytestmark = pytest.mark.slow
@@ -25,24 +24,22 @@ SELECT = {"Service": "metadata.name != 'left-out'"}
 IGNORES_SELECT = "nodenet_select has no effect on the service of the role follow"
 
 
-def run_role(agent: Agent, folder: Path, verbosity: str = "-vvv", run: Callable[..., PlaybookRun] = drive,
-             **variables: Any) -> PlaybookRun:
+def run_role(agent: Agent, folder: Path, verbosity: str = "-vvv", **variables: Any) -> PlaybookRun:
     """Run the role. Its controller is outside of the node's namespace, so it does not ask the API by default."""
     write_inventory(folder, {"node1": agent.node})
     (folder / "site.yml").write_text("[{hosts: nodes, gather_facts: false, roles: [metal.nodenet.follow]}]")
-    return run(folder, "site.yml", verbosity, "--diff", **{
+    return drive(folder, "site.yml", verbosity, "--diff", **{
         "follow_token": TOKEN, "follow_kubeconfig": str(folder / "pki/kubeconfig"), "follow_check_credentials": False,
         "follow_state_dir": str(agent.folder), "follow_unit_dir": str(folder),
         "ansible_facts": {"service_mgr": "runit", "python": {"executable": sys.executable}}, **variables})
 
 
-@pytest.mark.play
 def test_without_systemd_the_suggested_command_works(nft_agent: Agent, tmp_path: Path) -> None:
     objects = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5")]
     apply_cluster(nft_agent, objects)
     with cluster_api(nft_agent.node, tmp_path / "pki") as api:
         api.put(*objects, endpoint_slice("10.244.9.9"))
-        run = run_role(nft_agent, tmp_path, run=run_playbook).failed(f"--state-dir {nft_agent.folder} follow")
+        run = run_role(nft_agent, tmp_path).failed(f"--state-dir {nft_agent.folder} follow")
         assert TOKEN not in run.text
         assert IGNORES_SELECT not in run.flat
         with follower(nft_agent) as program:

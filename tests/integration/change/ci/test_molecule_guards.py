@@ -33,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
 from support.drivers.role import drive
+from support.harness.playbooks import PlaybookRun
 from support.samples.user_repository import TOP, Production, exported_items, write_files
 
 SHARED = TOP / "molecule/shared"
@@ -126,17 +127,23 @@ def production(tmp_path):
 
 @pytest.mark.play
 def test_the_users_variables_apply_except_those_that_lead_to_real_machines(tmp_path, production):
+    secret = "!vault |\n" + textwrap.indent(VaultLib().encrypt("invented", VaultSecret(b"password")).decode(), "  ")
     write_files(tmp_path, {
+        # The run has no password for these.
+        "inventory/host_vars/node-1/vault.yml": f"ansible_become_password: {secret}ansible_password: {secret}",
+        "inventory/host_vars/localhost.yml": f"ansible_become_password: {secret}ansible_password: {secret}",
         "inventory/group_vars/all.yml": {"ansible_connection": "ssh", "kube_nat_layout": "{{ version }}",
                                          "nodenet_cluster_api": {}, "nodenet_dir": ".nodenet"},
         "inventory/host_vars/node-1/main.yml": {"ansible_connection": "local", "version": "1.33"},
         "show.yml": [{"hosts": "{{ nodenet_hosts }}", "tasks": [{"debug": {"msg": (
             "{{ inventory_hostname }} {{ ansible_connection }} {{ hostvars.localhost.ansible_connection }} "
-            "{{ kube_nat_layout }} {{ nodenet_cluster_api is none }} {{ nodenet_dir | dirname | basename }}")}}]}]})
+            "{{ kube_nat_layout }} {{ nodenet_cluster_api is none }} {{ nodenet_dir | dirname | basename }}")}}]},
+            {"hosts": "node-1,localhost", "become": True, "gather_facts": False, "tasks": [{"debug": None}]}]})
     settings = Settings([str(tmp_path / "inventory/cluster.nodenet.yml")], [str(tmp_path / "cluster.json")])
     done = run(isolated_playbook("show.yml", settings, tmp_path / "work", {"node-1": "none"}, {}), tmp_path)
     assert done.returncode == 0, done.stdout
     assert "node-1 podman_piped local 1.33 True work" in done.stdout
+    assert PlaybookRun(0, done.stdout, "").count("ok") == {"node-1": 2, "localhost": 1}
     assert "node-2" not in done.stdout
 
 
@@ -156,15 +163,6 @@ def converge(folder, plays):
     settings = Settings([str(folder / "inventory.yml")], ["cluster.json"], playbook=str(folder / "site.yml"))
     return run(converge_command(settings, folder / "work", {"node-1": "none"}, []), folder,
                {**environment(folder), **repository_environment(folder, settings)})
-
-
-@pytest.mark.play
-def test_absent_groups_and_notest_are_skipped_and_a_host_without_a_container_is_explained(tmp_path):
-    done = converge(tmp_path, [{"hosts": "gpu", "tasks": [{"fail": None}]}, {"tasks": [
-        {"fail": None, "tags": "notest"}, {"fail": None, "tags": "molecule-notest"},
-        {"raw": "true", "delegate_to": "node-2"}]}])
-    assert done.returncode != 0
-    assert "has no container. Give a task that is delegated to it the tag molecule-notest" in done.stdout
 
 
 @pytest.mark.play
@@ -198,15 +196,19 @@ def test_the_playbook_has_ansibles_default_directories_and_no_time_limit(tmp_pat
 
 @pytest.mark.play
 def test_the_playbook_does_not_reach_the_socket_of_a_shared_session(tmp_path, monkeypatch):
+    """It skips absent groups and the tags for that, and runs until a task needs a host without a container."""
     monkeypatch.chdir(tmp_path)
     ssh = "timeout 5 ssh -F /dev/null -o ProxyCommand=false -S stand-in node-1 true || true"
     client = f"""{sys.executable} -c 'import socket; socket.socket(socket.AF_UNIX).connect("stand-in")' 2>error"""
     with socket.socket(socket.AF_UNIX) as stand_in:
         stand_in.bind("stand-in")
         stand_in.listen()
-        done = converge(tmp_path, [{"tasks": [{"shell": f"{client}; {ssh}", "delegate_to": "localhost"},
-                                              {"debug": {"msg": f"{{{{ lookup('pipe', '{ssh}') }}}}"}}]}])
-        assert done.returncode == 0, done.stdout
+        done = converge(tmp_path, [{"hosts": "gpu", "tasks": [{"fail": None}]}, {"tasks": [
+            {"fail": None, "tags": "notest"}, {"fail": None, "tags": "molecule-notest"},
+            {"shell": f"{client}; {ssh}", "delegate_to": "localhost"},
+            {"debug": {"msg": f"{{{{ lookup('pipe', '{ssh}') }}}}"}}, {"raw": "true", "delegate_to": "node-2"}]}])
+        assert done.returncode != 0
+        assert "has no container. Give a task that is delegated to it the tag molecule-notest" in done.stdout
         assert not select.select([stand_in], [], [], 0)[0]
     assert "Network is unreachable" in (tmp_path / "error").read_text()
 
@@ -262,8 +264,7 @@ def run_step(folder, step, files, *options):
                          "own_variables": ["node_names"]},
         "nodenet-junit.xml": '<testsuites><testcase name="of an earlier run"/></testsuites>', **files})
     directories = {f"MOLECULE_{name}_DIRECTORY": str(folder) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
-    done = run(["ansible-playbook", "-i", "localhost,", COPIED / f"{step}.yml", *options], folder,
-               {**os.environ, **directories})
+    done = drive(folder, str(COPIED / f"{step}.yml"), *options, inventory="localhost,", environment=directories)
     cases = ElementTree.parse(folder / "nodenet-junit.xml").iter("testcase")
     return done, {case.get("name"): "".join(f"{part.tag}: {part.text}" for part in case) for case in cases}
 
@@ -276,8 +277,7 @@ def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
                                "follow_token": "{{ lookup('file', '/absent') }}"},
         "host_vars/node-2.yml": {"node_calico_natt": True},
         "host_vars/control-1.yml": {"mode": "nft", "node_persistence": "sometimes"}})
-    assert done.returncode != 0
-    assert "node-2: node_calico_natt is not a variable" in done.stdout
+    done.failed("node-2: node_calico_natt is not a variable")
     assert list(cases) == ["control-1: variables", "node-2: variables"]
     assert "failure: node_calico_natt is not a variable of metal.nodenet. Did you mean node_calico_nat?" in cases[
         "node-2: variables"]
@@ -286,7 +286,7 @@ def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
 
 
 @pytest.mark.seeded(cases=1)
-@pytest.mark.play
+@pytest.mark.slow
 @pytest.mark.parametrize(("step", "files", "options", "message"), [
     ("verify", {}, [], "Run molecule converge first"),
     ("create", {"config/settings.yml": "cluster: ."}, [], "inventory is missing"),

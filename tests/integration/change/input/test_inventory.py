@@ -281,13 +281,7 @@ def test_an_unreachable_api_is_reported(source: Source, server: ClusterApi) -> N
 # --- playbooks ---
 
 
-def run_verify(source: Source, *arguments: str) -> PlaybookRun:
-    done = run_ansible("ansible-playbook", "-i", str(source.folder / "test.nodenet.yml"), "metal.nodenet.verify",
-                       *arguments, folder=source.folder, environment={"ANSIBLE_PIPELINING": "True"})
-    return PlaybookRun(done.returncode, done.stdout, done.stderr)
-
-
-@pytest.mark.play
+@pytest.mark.slow
 def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) -> None:
     web = service()
     server.set_list("/api/v1/services", "v1", "Service", [{key: web[key] for key in ("metadata", "spec")}])
@@ -298,8 +292,8 @@ def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) ->
         source.write(kubeconfig="kubeconfig", strict=True, compose={
             "ansible_connection": "'metal.nodenet.netns'", "ansible_python_interpreter": repr(sys.executable),
             "ansible_netns_name": repr(one.name), "node_state_dir": repr(str(source.folder / "state"))})
-        done = run_verify(source, "--limit=node-1", "-e", "nodenet_recheck_delay=1").failed(
-            "Drift on: node-1. Could not be checked: no node")
+        done = drive(source.folder, "metal.nodenet.verify", "--limit=node-1", inventory="test.nodenet.yml",
+                     nodenet_recheck_delay=1).failed("Drift on: node-1. Could not be checked: no node")
     assert "1 services, sha256" in done.flat
     assert "there is no Node" not in done.flat
     # Variables of the user have precedence over the source of the inventory.

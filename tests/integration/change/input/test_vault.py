@@ -11,7 +11,6 @@ import os
 import stat
 import subprocess
 from pathlib import Path
-from textwrap import indent
 
 import pytest
 from ansible.parsing.dataloader import DataLoader
@@ -22,14 +21,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.vault
     decrypted_path,
     use_vault_passwords,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import environment, isolated_playbook
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
 from support.drivers.own_tasks import drive_plays
 from support.drivers.role import drive
 from support.generators.saved_forms import pack_files
 from support.harness.fleet import Fleet, cluster
 from support.harness.playbooks import PlaybookRun
-from support.samples.user_repository import write_files
 
 CLUSTER = cluster(["10.244.1.5"], nodes=["node1"])
 EXPORT = json.dumps(CLUSTER).encode()
@@ -146,17 +142,3 @@ def test_the_inventory_and_saved_rules_are_decrypted(nft_node, tmp_path, packing
     assert "1 node: 1 ok" in offline("verify", WITH_PASSWORD).ok().flat
     offline("explain", WITH_PASSWORD, source="node1", destination="default/web0").failed("lack the output of: nft list")
     assert "10.244.1.5" in (tmp_path / ".nodenet/explain.html").read_text()
-
-
-@pytest.mark.play
-def test_the_scenario_needs_no_vault_password_for_credentials(tmp_path):
-    value = f"!vault |\n{indent(encrypted('secret').decode(), '  ')}"
-    write_files(tmp_path, {
-        "inventory.yml": {"nodes": {"hosts": {"node1": None}}},
-        "group_vars/all.yml": f"ansible_become_password: {value}ansible_password: {value}",
-        "play.yml": [{"hosts": "nodes,localhost", "become": True, "gather_facts": False, "tasks": [{"debug": None}]}]})
-    settings = Settings([str(tmp_path / "inventory.yml")], [str(tmp_path / "cluster.json")])
-    done = subprocess.run(isolated_playbook("play.yml", settings, tmp_path / "work", {"node1": "none"}, {}), text=True,
-                          cwd=tmp_path, env=environment(tmp_path), stdin=subprocess.DEVNULL, capture_output=True,
-                          check=False)
-    assert PlaybookRun(done.returncode, done.stdout, done.stderr).ok().count("ok") == {"node1": 1, "localhost": 1}

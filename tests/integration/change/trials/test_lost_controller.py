@@ -14,7 +14,7 @@ from support.drivers.role import KILLED
 from support.harness.waiting import wait_until
 from support.networks.driven_site import DrivenSite
 from support.networks.path_network import INTERNAL
-from support.networks.remote_node import SSH_PORT, running_controller, start_sshd
+from support.networks.remote_node import SSH_PORT, start_sshd
 from support.networks.tried_site import CLUSTER_IP, DEAD, SPARE, SiteService, pods
 from support.packets.servers import working
 
@@ -59,13 +59,13 @@ def test_after_a_lockout_in_the_second_batch(site):
     assert working(site.hosts, SSH, 1)
 
 
-@pytest.mark.play
 def test_after_the_controller_is_killed(site):
     rules = site.fleet.saves()
     site.services["db"].endpoints = list(SPARE.values())
-    prepare(site, nodenet_probes=[{"name": "slow", "from": "controller", "command": ["sleep", "200"]}])
-    with running_controller(site):
-        wait_until(lambda: SPARE[6] in site.hosts["node2"].save("ipv6"), "the role has written", 240)
+    prepare(site)
+    run = site.run("role", "--limit", "node1,node2", before=lambda execution: KILLED if (
+        execution.host, execution.guard) == ("node2", "confirmed") else None)
+    assert run.code == -signal.SIGKILL, run.text
     wait_for_guard(site, rules)
     assert working(site.hosts, {("pod2", CLUSTER_IP[4].format(11), 5432)})
     # Its connections have worked, so it has waited for the timer.

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import saved_nodes
-from support.harness.fleet import Fleet, make_nodes
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import make_nodes
 from support.harness.node import Node
 from support.samples.builders import endpoint_slice, kubernetes_node, service
 
@@ -29,9 +30,9 @@ def nodes() -> Iterator[dict[str, Node]]:
             one.close()
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_nodes_are_collected_and_those_with_one_finding_share_an_entry(tmp_path: Path, nodes: dict[str, Node]) -> None:
-    fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
+    fleet = DrivenFleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
     fleet.write("cluster.json", {"kind": "List", "items": [
         service(type="NodePort", ports=[{"name": "http", "port": 80, "nodePort": 30080}]),
         endpoint_slice("10.244.1.5"),

@@ -13,7 +13,8 @@ from unittest.mock import Mock
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.runtime.templating import HAS_TRUST
-from support.harness.fleet import TOP, Fleet, cluster
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import TOP, cluster
 
 CONSOLE = TOP / "playbooks/callback_plugins/nodenet_console.py"
 
@@ -21,8 +22,8 @@ CONSOLE = TOP / "playbooks/callback_plugins/nodenet_console.py"
 @pytest.fixture
 def fleet(nft_node, tmp_path):
     """One node without rules, whose interpreter Ansible has to discover."""
-    fleet = Fleet(tmp_path, {"node1": nft_node}, node_name="node1", nodenet_cluster_file="cluster.json",
-                  ansible_interpreter_python_fallback=[sys.executable])
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, node_name="node1", nodenet_cluster_file="cluster.json",
+                        ansible_interpreter_python_fallback=[sys.executable])
     inventory = yaml.safe_load((tmp_path / "inventory.yml").read_text())
     del inventory["all"]["children"]["nodes"]["vars"]["ansible_python_interpreter"]
     fleet.write("inventory.yml", inventory)
@@ -36,7 +37,7 @@ def after_verify(fleet, task, **variables):
     return fleet.run(str(fleet.write("own.yml", plays)), **variables)
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_drift_stops_the_run_without_an_error_block_and_the_plays_of_the_user_keep_theirs(fleet):
     run = after_verify(fleet, {"ansible.builtin.ping": None}).failed("Drift on: node1")
     assert run.code == 2

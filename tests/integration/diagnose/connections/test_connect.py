@@ -22,7 +22,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, HostFindings
 from support.drivers.controller import Controller
 from support.drivers.probes import explain_with_packets, survey
-from support.harness.playbooks import run_playbook, write_inventory
+from support.drivers.role import drive
+from support.harness.playbooks import write_inventory
 from support.networks.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW, tunnel_cluster
 from support.samples.builders import endpoint, endpoint_slice, service
 
@@ -398,13 +399,13 @@ def _variables(cluster):
     return {"nodenet_cluster_file": str(cluster.cluster_file), "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}}
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_playbook_verify_follows_a_failure_through_its_rounds_also_in_check_mode(cluster):
     filter_on_switch(cluster, "ip saddr 192.0.2.11 udp dport 8472 drop")
     write_inventory(cluster.folder, cluster.nodes, ansible_become=False, node_name="{{ inventory_hostname }}",
                     nodenet_connect=True, **_variables(cluster))
     with dns(cluster):
-        run = run_playbook(cluster.folder, "metal.nodenet.verify", "--check")
+        run = drive(cluster.folder, "metal.nodenet.verify", "--check")
     assert not run.failed("1 ok, 1 broken", "lost between node1 and", "node1 to node2").changed()
     report = json.loads((cluster.folder / ".nodenet/verify.json").read_text())
     assert report["summaries"]["node2"]["measured"]["ipv4"][0]["destination"] == "10.244.1.10:8080"

@@ -26,8 +26,9 @@ from lab.network import NUMBERS, create_network
 from support.drivers.controller import Controller
 from support.drivers.explain import follow
 from support.drivers.probes import explain_with_packets
+from support.drivers.role import drive
 from support.harness.node import Node
-from support.harness.playbooks import run_playbook, write_inventory
+from support.harness.playbooks import write_inventory
 from support.packets.traffic import replying_server, run_server
 from support.samples.builders import service
 
@@ -186,7 +187,7 @@ def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:
     assert hosts["node1"].run_module(connection_probe, {**options, "port": 0})["msg"].startswith("port: 0 is not")
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_the_playbook_reads_each_node_on_its_own_host_and_evaluates_no_comment(hosts: Hosts, tmp_path: Path) -> None:
     namespaces = {f"host{number}": hosts[f"node{number}"].name for number in NUMBERS}
     write_inventory(tmp_path, {f"host{number}": hosts[f"node{number}"] for number in NUMBERS}, ansible_become=False,
@@ -194,8 +195,8 @@ def test_the_playbook_reads_each_node_on_its_own_host_and_evaluates_no_comment(h
                     service={"of": "another role"}, nodenet_cluster_file=str(tmp_path / "cluster.json"))
     hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "{{ 7 * 7 }}", "-j", "REJECT")
     # Like ansible_host: "{{ inventory_hostname }}.example.org". Ansible evaluates that with the delegating host.
-    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True, namespaces=namespaces,
-                       ansible_netns_name="{{ namespaces[inventory_hostname] }}")
+    run = drive(tmp_path, "metal.nodenet.explain", nodenet_connect=True, namespaces=namespaces,
+                ansible_netns_name="{{ namespaces[inventory_hostname] }}")
     run.failed("Answer: No.", "Cause: node2:", "{{ 7 * 7 }}", "That agrees")
     assert (run.text.count("TASK ["), "changed:" in run.text, "Origin:" in run.text) == (6, False, False)
 

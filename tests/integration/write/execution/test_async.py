@@ -10,19 +10,20 @@ import re
 import subprocess
 
 import pytest
-from support.harness.fleet import TOP, Fleet
+from support.drivers.role import DrivenFleet
+from support.harness.fleet import TOP
 
 MODULES = sorted({path.stem for path in (TOP / "plugins/modules").glob("*.py")} - {"_run_code", "_ask_resident"})
 
 
-@pytest.mark.play
+@pytest.mark.slow
 def test_each_module_documents_whether_it_supports_async(nft_node, tmp_path):
     names = [f"metal.nodenet.{module}" for module in MODULES]
     pages = json.loads(subprocess.run(["ansible-doc", "--json", *names], stdin=subprocess.DEVNULL, capture_output=True,
                                       check=True).stdout)
     documented = {name: pages[name]["doc"]["attributes"].get("async", {}).get("support") for name in names}
 
-    fleet = Fleet(tmp_path, {"node1": nft_node}, ansible_async_dir=str(tmp_path / "jobs"))
+    fleet = DrivenFleet(tmp_path, {"node1": nft_node}, ansible_async_dir=str(tmp_path / "jobs"))
     # With an unknown option, a module that starts as a job ends at once, and changes nothing.
     tasks = [{"name": name, name: {"unknown": True}, "async": 60, "poll": 1, "ignore_errors": True} for name in names]
     fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": tasks}])

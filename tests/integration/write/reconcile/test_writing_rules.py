@@ -11,7 +11,6 @@ import pytest
 import yaml
 from support.drivers.role import DrivenFleet
 from support.harness.fleet import TOP, cluster
-from support.harness.playbooks import run_playbook
 from support.networks.pod_network import PodNetwork
 from support.packets.traffic import REFUSED, Reply, replying_server, request, run_server
 
@@ -79,11 +78,10 @@ def test_inline_data(fleet, network):
     assert request(network.pod_nodes[0], "tcp", "10.96.0.81", 80) == REFUSED
 
 
-@pytest.mark.play
 def test_a_file_then_the_role_then_removal(fleet, network):
     _run(fleet, FROM_FILE)
     _check_service_and_masquerading(network, "10.96.0.1")
-    run_playbook(fleet.folder, _playbook(fleet, ROLE)).ok()
+    _run(fleet, ROLE)
     _check_service_and_masquerading(network, "10.96.0.1")
     _check_floating_ip(network)
     assert "-A cali-cidr-block -d 10.96.0.0/12" in network.node.save("ipv4")
