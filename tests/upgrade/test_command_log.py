@@ -36,8 +36,9 @@ def test_the_log_has_the_order_and_the_changes_of_the_older_files(tmp_path, seco
         enter_command(str(tmp_path), "rollback")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.play
-@pytest.mark.parametrize(("release", "is_refused"), [("9a0e7121", False), ("55fe9483", True)], ids=["0.12.0", "0.13.0"])
+@pytest.mark.parametrize(("release", "is_refused"), [("55fe9483", True), ("9a0e7121", False)], ids=["0.13.0", "0.12.0"])
 def test_the_run_in_the_directory_of_a_release_is_undone(tmp_path, release, is_refused):
     with node() as network:
         fleet = DrivenFleet(tmp_path, {"node1": network}, node_cluster="cluster.json", nodenet_dir="reports",

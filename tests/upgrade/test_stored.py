@@ -29,8 +29,8 @@ FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
 #: These have no history of runs, and do not know Calico's nftables dataplane.
 FIRST_THREE = pytest.mark.parametrize("old", ["947f4d8", "ca1fb56", "e3e5924"], indirect=True)
 #: For further ways that read the same files as a test of all releases does.
-SOME = pytest.mark.parametrize("old", [PREVIOUS_RELEASE, *sample(sorted({*ALL} - {PREVIOUS_RELEASE}), 2)],
-                               indirect=True)
+SAMPLE = [PREVIOUS_RELEASE, *sample(sorted({*ALL} - {PREVIOUS_RELEASE}), 2)]
+SOME = pytest.mark.parametrize("old", SAMPLE, indirect=True)
 
 
 @pytest.fixture(params=ALL)
@@ -41,10 +41,19 @@ def old(request, tmp_path):
         found.agent.kill_timer()
 
 
+def roll_back(old):
+    """Undo the last run. The playbook does that with the module, so only some releases get the playbook."""
+    if old.release in (*SAMPLE, "e3e5924"):
+        old.fleet.playbook("rollback").ok()
+    else:
+        old.guard("rolled_back")
+
+
 @pytest.mark.slow
+@pytest.mark.seeded
 def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
     assert len(old.agent.status()["applied"]) == 5
-    old.fleet.playbook("rollback").ok()
+    roll_back(old)
     old.check_has(2)
     old.guard("rolled_back")
     old.check_has(1)
@@ -65,9 +74,10 @@ def test_an_expired_guard_and_the_confirmed_run_are_rolled_back_by_their_names(o
 
 
 @pytest.mark.slow
-def test_the_playbook_rolls_back_the_last_run_that_a_release_has_confirmed(old):
+@pytest.mark.seeded
+def test_the_last_run_that_a_release_has_confirmed_is_rolled_back(old):
     old.take_confirmed_state()
-    old.fleet.playbook("rollback").ok()
+    roll_back(old)
     old.check_has(2)
     old.reboot()
     old.agent.ok("restore")
@@ -173,8 +183,9 @@ def test_a_plan_opens_but_pins_no_run(release):
         EnforcedPlan(path, current_endpoints=False)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
-@pytest.mark.parametrize(("old", "planned_input"), [("e3e5924", False), (PREVIOUS_RELEASE, True)], indirect=["old"])
+@pytest.mark.parametrize(("old", "planned_input"), [(PREVIOUS_RELEASE, True), ("e3e5924", False)], indirect=["old"])
 def test_a_run_with_an_old_plan_stops_until_it_is_reviewed_again(old, planned_input):
     old.guard("rolled_back", "run-3")
     pin = {"nodenet_plan": ".nodenet/plan.json", "nodenet_planned_input": planned_input}
@@ -185,6 +196,7 @@ def test_a_run_with_an_old_plan_stops_until_it_is_reviewed_again(old, planned_in
     old.check_has(3)
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @FIRST
 @pytest.mark.parametrize("task", [
@@ -212,6 +224,7 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
     assert old.module(objects(3))["detected"]["masquerade_all"]["value"] is False
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "remember", "kept"), [
     ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False), ("ca1fb56", True, False),
@@ -233,6 +246,7 @@ def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept)
     assert "203.0.113.200" not in old.node.save("ipv4")
 
 
+@pytest.mark.seeded(cases=3)
 @FIRST
 @pytest.mark.parametrize("name", ["applied/kube_nat_chains", "pending/kube_nat_chains", "guard/armed", "guard/last",
                                   "guard/snapshot", "guard/written", "previous/snapshot"])
@@ -249,6 +263,7 @@ def test_files_of_a_newer_release_on_a_node_are_left_alone(old, name):
     old.check_has(3)
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("old", ["947f4d8"], indirect=True)
 @pytest.mark.parametrize(("name", "key", "playbook"), [

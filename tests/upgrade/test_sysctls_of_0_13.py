@@ -22,8 +22,9 @@ def _forget_the_configuration_of_kube_proxy(fleet):
         path.write_text(path.read_text().replace('"proxy_config"', '"default"'))
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
-@pytest.mark.parametrize(("old", "new"), [("prepare", "prepare"), ("apply", "apply"), ("apply", "remove"),
+@pytest.mark.parametrize(("old", "new"), [("apply", "apply"), ("prepare", "prepare"), ("apply", "remove"),
                                           ("remove", "apply")])
 def test_a_run_closes_the_loopback_addresses(tmp_path, old, new):
     """``old``: the last playbook of the release. Its ``remove`` has deleted the file, and has left the values."""

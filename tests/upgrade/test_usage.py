@@ -29,6 +29,7 @@ def fleet(one, tmp_path):
     return found
 
 
+@pytest.mark.seeded(cases=7)
 @pytest.mark.slow
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize(("mode", "option"), [
@@ -63,6 +64,7 @@ def test_a_path_with_a_comma_is_one_file(fleet, one):
     assert one.module(cluster=str(fleet.folder / "east,west.json"), remote_src=True)["changed"]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("removed", ["calico_nat_masq_dataplane", "calico_nat_floating_ip_dataplane"])
 def test_a_removed_dataplane_variable_stops_the_run(fleet, one, removed):

@@ -74,6 +74,7 @@ def test_deleted_tasks_remove_their_entries(base, accepted, ruling):
     assert "blocked range 10.96.0.0/12 is removed from node1" in [change["text"] for change in reviews[0]["changes"]]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("accepted", "variables", "rulings"), [
     (["30081/tcp", "node1"], {}, ("refused", "refused")), ([SMTP, "10250/tcp"], {}, ("accepted", "accepted")),
     ([], {"node_refuse": [], "node_accept": [SMTP]}, ("accepted", "reported"))])

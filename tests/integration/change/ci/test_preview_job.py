@@ -83,6 +83,7 @@ def test_the_job_sees_a_deleted_file(repository):
     assert "store/db" in loss and "store/web" not in loss
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("ci", "variables"), [("github", {}), ("gitlab", {"nodenet_proposed_command": "cat db.yml"})])
 def test_the_job_sees_a_deleted_directory(repository, ci, variables):

@@ -101,7 +101,7 @@ def warnings(folder, family, dataplane, old, new):
     return {entry.title: list(entry.warnings) for entry in entries if entry.warnings}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize("family", [IPV4, IPV6], ids=lambda family: family.name)

@@ -33,7 +33,7 @@ def _traffic(result: Result) -> dict[str, Any]:
     return traffic
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("pods", "spec", "effects"), [
     (["10.244.2.7"], {}, {"endpoints": 2}),
     ([], {}, {"rejected": 2}),

@@ -78,6 +78,7 @@ def test_the_named_network_and_service_stop_answering(tmp_path, proxy, dataplane
         assert [source_seen(*destination) for destination in named] == [FIXED] * 2
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("address", [FIXED, "198.18.0.1"])
 def test_one_network_with_pods_and_tunnels_gets_no_warning(host, tmp_path, address):
@@ -90,7 +91,7 @@ def test_one_network_with_pods_and_tunnels_gets_no_warning(host, tmp_path, addre
     assert not warnings(modules(host, tmp_path, nat_outgoing_address=address), tmp_path)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize(("old", "new", "expected"), [

@@ -75,7 +75,7 @@ def site():
         yield Site(stack)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @DATAPLANES
 @pytest.mark.parametrize("route", ["10.100.0.0/16 via 192.0.2.1", "10.100.0.0/16 dev eth0 table 52"])

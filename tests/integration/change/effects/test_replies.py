@@ -187,7 +187,7 @@ def test_a_floating_ip_does_not_move_to_a_node_without_its_subnet(nodes):
     assert nodes.audit() == ""
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("entry", "address"), [(floating, "2001:db8::50"), (egress, "2001:db8::50"),
                                                 (floating, "192.0.2.50"), (egress, "192.0.2.50")])
@@ -222,6 +222,7 @@ def attach_tcx_program(link):
     return program >= 0 and bpf(8, struct.pack("=III", socket.if_nametoindex(link), program, 46)) == 0
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("options", [KEEP, floating(FLOATING)], ids=["egress", "floating IP"])
 def test_the_effect_is_unknown_behind_a_tcx_program(nodes, tmp_path, options):
     answer = tmp_path / "attached"

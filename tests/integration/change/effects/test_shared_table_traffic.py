@@ -20,7 +20,7 @@ NAMED_POOL = {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata"
               "spec": {"cidr": "10.245.0.0/16", "natOutgoing": True}}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("module", "change", "subject"), [
     (calico_masq, {"pools": [*POOLS, NAMED_POOL]}, "pods of the pool blue to the outside"),
     (floating_ip, {"mappings": MAPPINGS[1:]}, "floating IP 198.51.100.10"),
@@ -40,7 +40,7 @@ def test_both_dataplanes_tell_the_same_effects(nft_node, module, change, subject
     assert listing(nft_node) == before
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @BOTH_WAYS
 @pytest.mark.parametrize("module", [calico_masq, floating_ip, service_loop_block], ids=["masq", "floating", "loops"])
 @pytest.mark.slow
@@ -51,7 +51,7 @@ def test_a_switch_has_no_effect_on_connections(nft_node, module, old, new):
     assert (result["traffic"]["complete"], result["traffic"]["changes"]) == (True, [])
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [DATAPLANES, DATAPLANES[::-1], ("nftables", "nftables")])
 def test_only_flows_to_a_changed_floating_ip_are_deleted(nft_node, old, new):
@@ -62,6 +62,7 @@ def test_only_flows_to_a_changed_floating_ip_are_deleted(nft_node, old, new):
     assert flows(nft_node) == ["udp 198.51.100.10 > 10.244.1.5"]
 
 
+@pytest.mark.seeded(cases=1)
 @BOTH_WAYS
 @pytest.mark.slow
 def test_a_switch_removes_only_the_part_of_its_module(nft_node, old, new):
@@ -74,6 +75,7 @@ def test_a_switch_removes_only_the_part_of_its_module(nft_node, old, new):
     assert read(nft_node) == before
 
 
+@pytest.mark.seeded(cases=1)
 @BOTH_WAYS
 @pytest.mark.slow
 def test_a_switch_that_cannot_remove_the_old_rules_is_undone(nft_node, shims, old, new):

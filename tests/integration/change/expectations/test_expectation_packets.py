@@ -3,12 +3,11 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """For random networks, firewalls and edits, a review says of each expectation what real packets do before and after.
 
-To run one round: ``FUZZ_EXAMPLES=1 pytest THIS_FILE -k round07``.
+``FUZZ_EXAMPLES=1000 pytest THIS_FILE`` runs thirty rounds.
 """
 
 from __future__ import annotations
 
-import functools
 import random
 from collections import Counter
 from contextlib import ExitStack
@@ -23,7 +22,7 @@ from support.networks.path_network import KINDS, PathNetwork
 from support.packets.path_oracle import Expected
 
 pytestmark = [pytest.mark.slow, pytest.mark.seeded]
-ROUNDS = range(sample_size(3, 30))
+ROUNDS = range(sample_size(1, 0), sample_size(3, 30))
 
 
 class Round(NamedTuple):
@@ -87,34 +86,28 @@ def play(folders, number):
             is_refused, said = review(fleet, new, mode, [{**one.entry, "name": name} for name, one in drawn.items()])
         write_rules(fleet, new, mode)
         after = packets(network, drawn, 1)
-    return Round(f"{mode}, {network}\nbefore: {old}\nafter: {new}\nreview: {fleet.folder}/reports", is_refused, said,
-                 {name: one.states(before, after) for name, one in drawn.items()},
+    return Round(f"round {number}: {mode}, {network}\nbefore: {old}\nafter: {new}\nreview: {fleet.folder}/reports",
+                 is_refused, said, {name: one.states(before, after) for name, one in drawn.items()},
                  {name: describe(one, before, after) for name, one in drawn.items()})
 
 
-@pytest.fixture(scope="module")
-def play_round(tmp_path_factory):
-    return functools.cache(functools.partial(play, tmp_path_factory))
-
-
-@pytest.mark.seeded(cases=1)
-@pytest.mark.parametrize("number", ROUNDS, ids="round{:02}".format)
-def test_the_review_says_what_packets_do(number, play_round):
-    played = play_round(number)
+def check(played):
     wrong = [f"{name} is {' or '.join(sorted(right))}, but the review says {played.said[name]}: {played.details[name]}"
              for name, right in played.right.items() if played.said[name] not in {*right, "unknown"}]
     if played.is_refused != ("broken" in played.said.values() or {"broken"} in played.right.values()):
         wrong.append(f"the run is wrongly {'refused' if played.is_refused else 'allowed'}")
     if wrong:
         pytest.fail("\n".join([played.setting, *wrong]), pytrace=False)
+    return played
 
 
-def test_the_sample_has_each_state_and_few_are_unknown(play_round):
-    rounds = [play_round(number) for number in ROUNDS]
+def test_the_review_says_what_packets_do(tmp_path_factory):
+    rounds = [check(play(tmp_path_factory, number)) for number in ROUNDS]
+    # The sample has each state, and few are unknown.
     counts = Counter(" or ".join(sorted(right)) for played in rounds for right in played.right.values())
     certain = [counts[state] for state in ("met", "broken", "unmet")]
     assert min(certain) >= len(rounds) and sum(certain) >= 0.9 * counts.total(), counts
     assert {{"broken"} in played.right.values() for played in rounds} == {True, False}
-    unknown = [f"round {number}, {name}: {played.details[name]}" for number, played in enumerate(rounds)
+    unknown = [f"round {number}, {name}: {played.details[name]}" for number, played in zip(ROUNDS, rounds, strict=True)
                for name, state in played.said.items() if state == "unknown"]
     assert len(unknown) <= 0.05 * counts.total(), "\n".join(unknown)

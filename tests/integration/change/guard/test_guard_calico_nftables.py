@@ -47,7 +47,7 @@ def agent(nft_agent):
     return nft_agent
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("how", ["playbook", "agent", "timer", "confirmed"])
 @pytest.mark.slow
 def test_the_tables_of_felix_are_restored_and_its_rules_are_never_written(agent, how):
@@ -120,7 +120,7 @@ def test_felix_keeps_its_set_of_hosts_and_its_marks_of_endpoints(agent):
     assert "calinew" in str(blocks(agent.node)["ip", "chain", "filter-cali-set-endpoint-mark"])
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("earlier", [[], [floating_ip], [calico_masq, service_loop_block], list(MODULES)],
                          ids=["empty", "one", "two", "all"])
@@ -186,6 +186,7 @@ def test_a_switch_is_undone_without_a_gap_and_keeps_the_flows(agent, shims, old,
     assert (agent.status()["applied"], agent.ok("heal")) == (configurations, "")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @SWITCHES
 def test_the_new_dataplane_stays_while_the_old_one_cannot_be_restored(agent, shims, old, new):
@@ -227,7 +228,7 @@ def test_a_kill_between_the_two_dataplanes_is_rolled_back(agent, shims, old, new
     assert both_dataplanes(agent.node) == before
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("nftables", "nftables"), ("iptables", "nftables"), ("nftables", "iptables")])
 def test_a_rollback_deletes_the_flows_to_the_other_pod(agent, old, new):

@@ -114,7 +114,7 @@ def test_the_rules_of_felix_in_a_chain_that_a_run_only_creates_stay(nft_agent):
     assert "-i calinew" in everything(nft_agent.node)["ipv4"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["timer", "restore", "module"])
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])

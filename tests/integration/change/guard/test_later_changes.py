@@ -115,7 +115,7 @@ def test_a_guard_expires_after_a_later_change(agent):
     assert agent.node.saves() == before
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("change", ["task", "stored by that release", "removed by that release"])
 def test_a_change_after_the_run_of_an_earlier_release_is_known(agent, change):

@@ -63,7 +63,7 @@ def by_timer(agent):
     agent.run_timer()
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("first_rollback", [after_confirmation, by_controller, by_timer])
 @pytest.mark.parametrize("takeover", [True, False])
@@ -118,6 +118,7 @@ def test_each_program_releases_its_own_rules(nft_agent, tmp_path):
     assert everything(agent.node) == before
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("order", [["run-2", "run-1"], ["run-1", "run-2"]])
 def test_the_run_before_stays_undoable_and_its_rules_do_not_come_back(nft_agent, tmp_path, order):

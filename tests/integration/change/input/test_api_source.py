@@ -284,6 +284,7 @@ def test_certificates_that_are_not_accepted(tmp_path: Path) -> None:
 # --- in a play ---
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["token", "kubeconfig as a file", "kubeconfig inline"])
 def test_a_snapshot_from_the_api(request: pytest.FixtureRequest, tmp_path: Path, how: str) -> None:

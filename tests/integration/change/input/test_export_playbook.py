@@ -104,6 +104,7 @@ def test_a_file_is_reduced_in_place_and_stays_encrypted(tmp_path):
     assert not export(tmp_path, *in_place, "--vault-password-file=password").ok().changed()
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("resource", ["/api/v1/pods", INGRESSES, POLICIES])
 def test_a_lost_permission_replaces_no_export(api, tmp_path, resource):
     path, options = str(tmp_path / "cluster.json"), {"kubeconfig": str(tmp_path / "kubeconfig")}

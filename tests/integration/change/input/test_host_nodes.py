@@ -167,6 +167,7 @@ def test_the_name_of_the_machine_and_an_explicit_name_win_and_a_contradiction_fa
     assert "! -s 10.244.4.0/24" in fleet.saves()["worker"]["ipv4"]
 
 
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__.rpartition(".")[2])
 def test_each_module_says_that_a_host_is_no_node(fleet: Fleet, module: ModuleType) -> None:

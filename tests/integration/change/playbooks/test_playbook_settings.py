@@ -55,6 +55,7 @@ def test_each_part_of_a_pattern_must_match(pattern, limit, problem):
     assert message.startswith(f"nodenet_hosts: {pattern!r}") and problem in message if problem else message == ""
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in PLAYBOOKS if name != "demo"])
 def test_a_mistyped_pattern_stops_every_playbook(folder, name):

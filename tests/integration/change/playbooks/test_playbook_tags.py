@@ -47,12 +47,14 @@ def refused(run, *messages):
     assert "TASK [" not in run.failed(*messages).text
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.slow
 @pytest.mark.parametrize("playbook", PLAYBOOKS)
 def test_no_playbook_succeeds_without_its_tasks(fleet, playbook):
     refused(fleet.playbook(playbook, "--tags", "typo"), f"metal.nodenet.{playbook} {NOTHING}", "--tags typo")
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("command", [
     "apply --tags kube_nat", "apply --tags nodenet", "apply --skip-tags calico_nat", "apply --skip-tags persistence",
     "apply --skip-tags always", "apply --skip-tags tagged", "prepare --skip-tags prerequisites",

@@ -35,6 +35,7 @@ def fleet(tmp_path, nft_node):
                        node_persistence=False, node_families=["ipv4"])
 
 
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize("playbook", CASES)
 def test_the_first_task_refuses_a_wrong_value(fleet, playbook):
     variables, task = CASES[playbook]

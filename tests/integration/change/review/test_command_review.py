@@ -12,6 +12,7 @@ from contextlib import ExitStack
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from fuzz.budget import sample
 from support.drivers.calico import prepare
 from support.drivers.role import drive
 from support.networks.quick_site import QuickSite
@@ -82,7 +83,7 @@ def test_a_check_makes_and_renews_the_plan_of_a_later_play(site):
     assert site.hosts_with("10.244.1.7") == ["node1"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("plays", [
     [play(serial=1, tasks=[{"ansible.builtin.fail": {}}])],
     [play("node1", tasks=[{"ansible.builtin.fail": {}}]), play("node2")],
@@ -115,15 +116,16 @@ def test_one_pin_writes_both_roles(site):
     assert (site.hosts_with("shop/cart"), site.hosts_with("10.96.0.0/12")) == (["node2"], ["node1"])
 
 
+@pytest.mark.seeded
 def test_a_plan_pins_from_each_place_and_a_check_renews_that_of_the_inventory(site):
     site.review("--limit=node1").ok()
     reviewed, pin = (site.folder / PLAN).read_bytes(), {"nodenet_plan": PLAN}
     site.export(without=["shop/cart"])
-    for of_inventory, plays in ((pin, [play("node1", vars=pin)]),
-                                (pin, [play("node1", pre_tasks=[{"ansible.builtin.set_fact": pin}])]),
-                                ({}, [play("node1", (), tasks=[REVIEW]), play("node1", vars=pin)]),
-                                ({}, [play("node1", (), tasks=[REVIEW]),
-                                      {"import_playbook": "metal.nodenet.apply", "vars": pin}])):
+    for of_inventory, plays in sample([(pin, [play("node1", vars=pin)]),
+                                       (pin, [play("node1", pre_tasks=[{"ansible.builtin.set_fact": pin}])]),
+                                       ({}, [play("node1", (), tasks=[REVIEW]), play("node1", vars=pin)]),
+                                       ({}, [play("node1", (), tasks=[REVIEW]),
+                                             {"import_playbook": "metal.nodenet.apply", "vars": pin}])], 2):
         site.set(**of_inventory)
         site.fleet.write("site.yml", plays)
         assert site.is_refused("The input has changed since the plan", nodenet_accept="shop/cart")

@@ -114,7 +114,7 @@ def invalid_files() -> dict[str, tuple[bytes, str]]:
     }
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("fault", invalid_files())
 @pytest.mark.slow
 def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(fleet: Fleet, fault: str) -> None:

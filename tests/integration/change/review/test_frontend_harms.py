@@ -68,6 +68,7 @@ def hooked(hook, rules):
     return f"chain {hook}_ {{ type filter hook {hook} priority 10; {rules}; }};"
 
 
+@pytest.mark.seeded(cases=8)
 @pytest.mark.parametrize(("mode", "rules", "is_refused"), [
     ("iptables", f"FORWARD -s {CLIENT} -j DROP", True),
     ("iptables", f"FORWARD -s {CLIENT6} -j REJECT", True),

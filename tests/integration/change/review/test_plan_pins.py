@@ -56,7 +56,7 @@ def calico(tmp_path_factory):
     yield from planned_fleet(tmp_path_factory.mktemp("calico"), ["node1"], **CALICO)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("variables", "message", "outcome"), [
     ({"nodenet_probe_tasks": "other/tasks.yml"}, "nodenet_probe_tasks no longer", "refused"),
@@ -79,6 +79,7 @@ def test_harmless_variables_and_more_protection_are_accepted(window):
     assert window.playbook("apply", "--check", **PLAN, **harmless, **safer).ok().changed("node2")
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("variables", "messages"), [
     ({"calico_nat_floating_ip_mappings": [{**MAPPING, "internal": "10.244.1.11"}],

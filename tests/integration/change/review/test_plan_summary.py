@@ -44,6 +44,7 @@ def summary(folder, result, module="kube_nat_chains"):
             for entry in read_fleet(folder, ["node1"], {}).entries]
 
 
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
 def test_a_source_address_that_the_node_lacks(host, tmp_path, dataplane):
     task = {"module": calico_masq, "pools": [POOL], "families": ["ipv4"], "dataplane": dataplane}

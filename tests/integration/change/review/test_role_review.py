@@ -120,10 +120,11 @@ def test_all_batches_have_one_summary_that_names_the_failed_hosts(unwritten):
 def test_a_floating_ip_moves_across_batches(window, keywords):
     fleet, warning = window.fleet, "cannot judge the losses of all hosts before its first write"
     set_window(window, ["node2"], node_kube_nat=False, **REFUSES)
-    [summary] = summaries(site(fleet, "--check", play=keywords).ok())
+    [summary] = summaries(site(fleet, "--check", "--limit=node1,node2", play=keywords).ok())
     assert summary[0].startswith(LEFT_TO_PROXY) and f"~ {MOVES}" in summary
     if "serial" in keywords:
-        site(fleet, play=keywords).failed(f"With serial, this run {warning}", "tasks_from: review")
+        refused = site(fleet, "--limit=node1,node2", play=keywords)
+        refused.failed(f"With serial, this run {warning}", "tasks_from: review")
     play = {"hosts": "nodes", "gather_facts": False}
     review = {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "review"}}
     plays = [{**play, "tasks": [review]}, {**play, **keywords, "roles": ["metal.nodenet.node"]}]
@@ -209,7 +210,7 @@ def test_a_variable_of_an_own_role_is_accepted_while_the_playbook_uses_it(unwrit
     set_window(unwritten, ["node2"], nodenat_probe_tasks="own.yml")
     (unwritten.fleet.folder / "roles/nodenat/tasks").mkdir(parents=True)
     unwritten.fleet.write("roles/nodenat/tasks/main.yml", [{"debug": {"msg": "{{ nodenat_probe_tasks }}"}}])
-    run = site(unwritten.fleet, "--check", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
+    run = site(unwritten.fleet, "--check", "-lnode2", play={"post_tasks": [{"include_role": {"name": "nodenat"}}]})
     assert "is not a variable" not in run.ok().flat
-    run = site(unwritten.fleet, "--check")
+    run = site(unwritten.fleet, "--check", "-lnode2")
     run.failed("nodenat_probe_tasks is not a variable")

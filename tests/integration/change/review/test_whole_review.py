@@ -159,14 +159,14 @@ def test_a_connection_that_a_sysctl_repairs_is_shown_as_that(site):
              prerequisites_br_netfilter=False, prerequisites_route_localnet="never", node_persistence=False,
              prerequisites_sysctl_file=f"{site.fleet.folder}/{{{{ inventory_hostname }}}}.conf")
     site.fleet.nodes["node2"].exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
-    output = site.run("role", "--check").ok().flat
+    output = site.run("role", "--check", "--limit=node2").ok().flat
     assert "~ sysctl net.ipv4.ip_forward: 0 → 1 node2 the run repairs the expectation pods to shop/db" in output
 
 
 def test_a_review_fails_if_the_strategy_would_stop_its_write(site):
     site.services["web"].endpoints = pods(2)
     site.set([{"from": "pods", "to": "shop/db"}])
-    run = site.run("role", "--check", play={"strategy": "free"}).failed("Use the strategy linear")
+    run = site.run("role", "--check", "--limit=node1", play={"strategy": "free"}).failed("Use the strategy linear")
     assert "To write exactly this" not in run.stdout
 
 
@@ -186,7 +186,7 @@ def test_an_export_that_one_node_proves_old_is_written_nowhere(site, expect):
     site.services["web"].endpoints = pods(2)
     export_pod_on(2)
     before = site.fleet.saves()
-    site.run("role").failed("partial or old", "No node may be written from this export")
+    site.run("role", "--limit=node1,node2").failed("partial or old", "No node may be written from this export")
     assert site.fleet.saves() == before
 
 

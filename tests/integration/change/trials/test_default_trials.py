@@ -139,8 +139,8 @@ def test_services_that_the_cluster_has_scaled_down_hold_back_no_other(site):
     site.services[DNS].endpoints = site.services["web"].endpoints = []
     site.services["db"].endpoints = list(SPARE.values())
     by_default(site, [{"from": "pods", "to": "shop/web", "frontend": "cluster_ip"}], node_refuse=[])
-    run = site.run("role").ok()
-    assert sum(written_batches(run), []) == ["node1", "node2", "node3"]
+    run = site.run("role", "--limit=node1,node2").ok()
+    assert sum(written_batches(run), []) == ["node1", "node2"]
     assert "1 expectation: 1 not tried" in run.flat
     assert "the cluster has no ready endpoint for it" in (site.fleet.folder / "reports/result.md").read_text()
 

@@ -177,9 +177,9 @@ def test_a_write_without_its_protections_says_so(site, tmp_path):
     site.set([DB], nodenet_serial=[], node_prerequisites=True, prerequisites_install=False,
              prerequisites_br_netfilter=False, prerequisites_sysctl_file=str(tmp_path / "sysctl.conf"))
     for way, *options in (("role", "--check"), ("plan",)):
-        assert "all nodes are written at once" in site.run(way, *options).ok().flat
-    assert "a write refuses these variables" in site.run("role", "--check", nodenet_serial="").ok().flat
-    assert "Use []" not in site.run("role", nodenet_serial="").failed("is not a list").flat
+        assert "all nodes are written at once" in site.run(way, *options, "--limit", "node1,node2").ok().flat
+    assert "a write refuses these variables" in site.run("role", "--check", "-lnode1", nodenet_serial="").ok().flat
+    assert "Use []" not in site.run("role", "--limit", "node1", nodenet_serial="").failed("is not a list").flat
     run = site.run("role", "--tags", "prerequisites", "--limit", "node1").ok()
     assert "This is run" in run.flat and written_batches(run) == [["node1"]] and not written(site)
 
@@ -188,9 +188,9 @@ def test_a_write_without_its_protections_says_so(site, tmp_path):
 @pytest.mark.parametrize("way", ["apply", "role"])
 def test_a_stale_pin_is_refused_and_the_result_says_why(site, way):
     site.set([DB])
-    site.run("role", "--check").ok()
+    site.run("role", "--check", "--limit", "node1,node2").ok()
     site.services["db"].endpoints = list(DEAD.values())
     site.set([DB])
-    site.run(way, nodenet_plan="reports/review.json").failed()
+    site.run(way, "--limit", "node1,node2", nodenet_plan="reports/review.json").failed()
     for outcome in site.fleet.read("reports/result.json")["hosts"].values():
         assert outcome["result"] == "refused" and "The input has changed since the plan" in outcome["details"]

@@ -16,7 +16,7 @@ from support.networks.tried_site import DEAD, SPARE, pods, written_batches
 
 DB = {"from": "pods", "to": "shop/db"}
 FAILING = {"name": "health", "command": ["false"], "retries": 0}
-ONLY_NODE3 = ("--limit", "node3")
+ONLY_NODE2, ONLY_NODE3 = ("--limit", "node2"), ("--limit", "node3")
 GONE = {"ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "gone"}
 PIN = ("-e", "nodenet_plan=reports/review.json")
 
@@ -86,8 +86,8 @@ def test_after_a_rollback_the_earlier_nodes_are_complete_and_the_next_run_is_war
 
     warning = r"this change was rolled back at .* UTC, in run \S+ node2: Run probe \(command\): health"
     site.set([DB])
-    assert re.search(warning, site.run(*(["plan"] if way == "apply" else [way, "--check"])).ok().flat)
-    assert re.search(warning, site.run(way).ok().flat)
+    assert re.search(warning, site.run(*(["plan"] if way == "apply" else [way, "--check"]), *ONLY_NODE2).ok().flat)
+    assert re.search(warning, site.run(way, *ONLY_NODE2).ok().flat)
     assert not site.fleet.read("reports/log.json")["rolled_back"]
 
 

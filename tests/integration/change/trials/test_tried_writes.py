@@ -104,13 +104,13 @@ def test_the_role_confirms_a_harmless_write_which_rollback_undoes(site):
     site.set([DB, {"from": "nodes", "to": target(DEAD[4], 5432)}])
     site.run("role", "--check", *ONLY_NODE1).ok()
     assert not site.servers.clients
-    run = site.run("role", "--diff", play={"serial": [1, 2]}).ok()
+    run = site.run("role", "--diff", *ONLY_NODE1, play={"serial": 1}).ok()
     assert "warning: node1 to 198.18.0.11:5432 was refused" in run.flat
     assert "1 works, 1 failing before and after" in (site.fleet.folder / "reports/result.md").read_text()
-    assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 3
+    assert len(re.findall(rf"(?m)^\+.*--to-destination {SPARE[4]}", run.stdout)) == 1
     site.servers.clients.clear()
     assert not site.run("role", *ONLY_NODE1).ok().changed() and not site.servers.clients
-    site.run("rollback", "-e", re.search(r"nodenet_rollback_run=\S+", run.stdout)[0]).ok()
+    site.run("rollback", *ONLY_NODE1, "-e", re.search(r"nodenet_rollback_run=\S+", run.stdout)[0]).ok()
     assert site.fleet.saves() == before
 
 

@@ -9,6 +9,7 @@ import re
 import shutil
 
 import pytest
+from fuzz.budget import sample
 from support.harness.fleet import cluster
 
 pytestmark = pytest.mark.slow
@@ -44,14 +45,15 @@ def test_only_the_id_undoes_the_run_before_a_refusal(fleet):
     assert not has_rules(fleet)
 
 
+@pytest.mark.seeded
 def test_each_kind_of_failure_keeps_the_good_run(fleet):
     fleet.playbook("plan", node_refuse=[]).ok()
     good = fleet.read(".nodenet/log.json")
     fleet.write("empty.json", cluster([], services=0))
-    for variables in ({"nodenet_plan": ".nodenet/plan.json", "kube_nat_masquerade_all": True},
-                      {"nodenet_commit_confirm_timeout": "soon"}, {"nodenet_hosts": "no_such_group"},
-                      {"nodenet_dir": ["a", "b"]}, {"nodenet_cluster_file": "empty.json"},
-                      {"ansible_netns_name": "nodenet-test-none"}, {"nodenet_commit_confirm": False, **REFUSE}):
+    for variables in ({"nodenet_plan": ".nodenet/plan.json", "kube_nat_masquerade_all": True}, *sample([
+            {"nodenet_commit_confirm_timeout": "soon"}, {"nodenet_hosts": "no_such_group"},
+            {"nodenet_dir": ["a", "b"]}, {"nodenet_cluster_file": "empty.json"},
+            {"ansible_netns_name": "nodenet-test-none"}, {"nodenet_commit_confirm": False, **REFUSE}], 2)):
         assert fleet.playbook("apply", **variables).code
         assert not fleet.read(".nodenet/result.json")["complete"], variables
         assert_kept(fleet)

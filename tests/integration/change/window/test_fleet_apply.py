@@ -189,14 +189,6 @@ def test_check_mode_needs_no_plan_starts_no_guard_and_runs_no_probes(fleet: Flee
 
 
 @pytest.mark.slow
-def test_nodenet_commit_confirm_false_starts_no_guard(make_fleet):
-    fleet = make_fleet(1)
-    fleet.playbook("apply", nodenet_commit_confirm=False).ok()
-    assert "KUBE-SVC-" in fleet.nodes["node1"].save("ipv4")
-    assert not (fleet.state_dir("node1") / "guard").exists()
-
-
-@pytest.mark.slow
 def test_refused_effects_on_connections_prevent_the_change(make_fleet):
     fleet = make_fleet(1)
     fleet.load()
@@ -264,6 +256,7 @@ def test_the_batches_of_the_inventory_are_used(fleet: Fleet) -> None:
     fleet.set_variables(nodenet_cluster_file="cluster.json", node_prerequisites=False, persistence_units="never",
                         nodenet_serial=2, node_families=["ipv4"], nodenet_commit_confirm=False, **own_files(fleet))
     assert "Begin batch 1 of 1, node[1-2]" in fleet.playbook("apply").ok().stdout
+    assert "KUBE-SVC-" in fleet.nodes["node1"].save("ipv4") and not (fleet.state_dir("node1") / "guard").exists()
     assert "Begin batch 2 of 2, node2" in fleet.playbook("remove", nodenet_serial=1).ok().stdout
     assert "Begin batch 1 of 1, node[1-2]" in fleet.playbook("remove").ok().stdout
 

@@ -100,7 +100,7 @@ def test_a_node_that_has_left_has_an_entry_although_no_rule_changes(make_site):
     assert heads(site) == []
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("keywords", "host"), [
     ({}, "node1"), ({"strategy": "free"}, "node2"),
@@ -170,7 +170,7 @@ def test_beside_kube_proxy_the_plan_says_that_the_rules_are_equal(make_site, sta
 
 @pytest.mark.slow
 def test_beside_kube_proxy_no_write_is_offered_and_a_refused_one_changes_no_sysctl(make_site, stack, tmp_path):
-    site = make_site("role")
+    site = make_site("role", hosts=1)
     host, sysctls = site.fleet.nodes["node1"], tmp_path / "sysctl.conf"
     stack.enter_context(running("kube-proxy", host, tmp_path))
     host.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")

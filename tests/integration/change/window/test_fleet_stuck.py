@@ -133,7 +133,7 @@ def test_plan_waits_only_for_the_first_module_and_kills_it(fleet):
     assert not is_running(module)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("playbook", "variables"), [
     ("collect", {}), ("nftables_readiness", {}), ("rollback", {}), ("remove", {}), ("ipvs_cleanup", {}),

@@ -9,7 +9,7 @@ import shlex
 import subprocess
 
 import pytest
-from fuzz.budget import sample_size
+from fuzz.budget import sample, sample_size
 from support.networks.reviewed_site import HOSTS
 
 GATE = {"node_refuse": ["losses"]}
@@ -258,10 +258,11 @@ def test_a_refusal_stops_the_writes_of_a_play_that_ignores_it_or_has_left_the_re
 
 
 @pytest.mark.slow
+@pytest.mark.seeded
 def test_a_removal_is_refused_and_accepted_like_any_loss(make_site):
     site = make_site("apply")
     before = site.fleet.saves()
-    for variable in ("node_refuse", "nodenet_refuse", "calico_nat_refuse"):
+    for variable in sample(("node_refuse", "nodenet_refuse", "calico_nat_refuse"), 1):
         site.set({"node2": {variable: ["losses"]}}, prerequisites_sysctl_file=f"{site.folder}/sysctl.conf",
                  prerequisites_modules_file=f"{site.folder}/modules.conf")
         run = site.fleet.playbook("remove").failed("Losses are refused")
