@@ -340,8 +340,7 @@ DNS = conntrack.FlowSelector("ipv4", frozenset({"10.0.0.1"}), 53, frozenset(), "
 @given(st.lists((attributes | flows).map(lambda data: b"\x02\x00\x00\x00" + data) | st.binary(max_size=60), max_size=4))
 @counted
 def test_any_flow_is_parsed_or_rejected(messages: list[bytes]) -> None:
-    with mock.patch.object(conntrack, "Netlink") as link:
-        link.return_value.__enter__.return_value.dump.return_value = messages
+    with mock.patch.object(conntrack, "_dump_flows", return_value=messages):
         result_of(lambda: conntrack.find_flows([DNS]))
 
 

@@ -130,6 +130,8 @@ def working_paths(family: str, deadline: float, needs_reply: bool = False) -> It
 
     ``needs_reply``: leave out the UDP flows that nobody has answered.
     """
+    if _is_table_empty():
+        return
     match_path, required = _path_pattern(family, with_client=True).match, _SEEN_REPLY if needs_reply else 0
     try:
         with Netlink(NETLINK_NETFILTER) as link:
@@ -305,7 +307,18 @@ def find_flow(link: Netlink, family: str, protocol: int, source: Endpoint, desti
     return _parse_flow(family, answer[0])
 
 
+def _is_table_empty() -> bool:
+    """Return whether this namespace has no flow. For a list, the kernel searches all buckets of the whole machine."""
+    try:
+        with open("/proc/sys/net/netfilter/nf_conntrack_count", "rb") as count:
+            return count.read() == b"0\n"
+    except OSError:
+        return False
+
+
 def _dump_flows(family: str, selection: bytes = b"") -> list[bytes]:
+    if _is_table_empty():
+        return []
     try:
         with Netlink(NETLINK_NETFILTER) as link:
             return link.dump(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0) + selection)
