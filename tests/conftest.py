@@ -9,6 +9,7 @@ import gc
 import os
 import shutil
 import signal
+import threading
 from collections.abc import Generator
 from pathlib import Path
 
@@ -37,6 +38,18 @@ def tmp_path(tmp_path: Path, pytestconfig: pytest.Config) -> Generator[Path]:
         tmp_path.mkdir(exist_ok=True)
 
 
+@pytest.fixture
+def modules_without_forks(request: pytest.FixtureRequest) -> Generator[None]:
+    """Run modules in this process, unless the test can patch or kill them."""
+    from support.harness.node import Node
+
+    can_disturb = {"monkeypatch", "shims"}.intersection(request.fixturenames)
+    Node.shares_process = not can_disturb
+    Node.earlier_daemons = frozenset(thread for thread in threading.enumerate() if thread.daemon)
+    yield
+    Node.shares_process = False
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Give ``make fuzz`` its time."""
     if LONG:
@@ -46,9 +59,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Let the agents in the tests of writing and reviewing start quickly. Plays run as they do for users."""
-    has_many_agents = item.nodeid.startswith(("tests/integration/write/", "tests/integration/change/",
-                                              "tests/upgrade/"))
+    """Let node agents start quickly. Plays run as they do for users."""
+    has_many_agents = item.nodeid.startswith(("tests/integration/", "tests/upgrade/"))
     preloading.is_allowed = has_many_agents and not item.get_closest_marker("play")
     # For the programs that a test starts by itself.
     os.environ["PYTHONPATH"] = preloading.WITH_CACHE if preloading.is_allowed else preloading.PACKAGES

@@ -136,11 +136,7 @@ def main() -> None:
     }, supports_check_mode=True)
     # An audit creates many small objects that stay, so garbage collection only costs time.
     gc.disable()
-    try:
-        exit_with(module, lambda: {"response": respond(module.params["request"])})
-    finally:
-        # Python would collect all objects when it exits.
-        gc.freeze()
+    exit_with(module, lambda: {"response": respond(module.params["request"])})
 
 
 if __name__ == "__main__":

@@ -29,15 +29,6 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 @pytest.fixture
-def modules_without_forks(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Run modules in this process, unless the test can patch or kill them."""
-    can_disturb = {"monkeypatch", "shims"}.intersection(request.fixturenames)
-    Node.shares_process = not can_disturb
-    yield
-    Node.shares_process = False
-
-
-@pytest.fixture
 def kube_node(request: pytest.FixtureRequest) -> Iterator[Node]:
     """A node with one interface and no rules."""
     with node(request.param) as one:

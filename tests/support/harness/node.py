@@ -66,9 +66,11 @@ for _profile in ("legacy_c2m", "legacy_m2c"):
 class Node:
     """One network namespace. :meth:`close` deletes it with all its rules."""
 
-    #: Whether the modules that write rules may run in the process of the test. That is faster than a fork.
+    #: Whether the modules that write or read rules may run in the process of the test. That is faster than a fork.
     #: The ``conftest.py`` of a folder sets it for the tests that neither patch nor kill a module.
     shares_process = False
+    #: Servers that earlier tests have left. Any other thread could run a module at the same time.
+    earlier_daemons: frozenset[threading.Thread] = frozenset()
 
     def __init__(self, backend: str = "nft", mode: str = "iptables") -> None:
         self.backend = backend
@@ -179,8 +181,8 @@ class Node:
                    environment: Mapping[str, str] | None = None, user: int = 0) -> Result:
         """Run a module with exactly these arguments."""
         run = partial(_run_module, module, check, arguments)
-        is_alone = threading.active_count() == 1
-        if self.shares_process and _writes_rules(module) and is_alone and not environment and not user:
+        is_alone = set(threading.enumerate()) - self.earlier_daemons == {threading.current_thread()}
+        if self.shares_process and _leaves_process_usable(module) and is_alone and not environment and not user:
             code, output = self._enter(run)
         else:
             code, output = self._fork(run, environment, user)
@@ -308,6 +310,10 @@ def node(backend: str = "nft", mode: str = "iptables") -> Iterator[Node]:
 
 def _writes_rules(module: ModuleType) -> bool:
     return module.__name__.rpartition(".")[2] in MODULE_ORDER
+
+
+def _leaves_process_usable(module: ModuleType) -> bool:
+    return _writes_rules(module) or module.__name__.endswith((".node_audit", ".packet_trace", ".nftables_readiness"))
 
 
 def _forget_node() -> None:
