@@ -26,7 +26,8 @@ fi
 
 # ---- static checks ----
 
-fast_checks() {
+# Leaves mypy running. end_fast_checks waits for it.
+begin_fast_checks() {
     section 'ruff: style and likely mistakes in Python files'
     ruff check --output-format concise .
     # Each check uses one core, so the longest one runs beside the others.
@@ -38,9 +39,17 @@ fast_checks() {
     for pages in role plugin findings; do python "tests/tools/${pages}_docs.py" --check; done
     section 'yamllint: style of YAML files'
     yamllint --strict .
+}
+
+end_fast_checks() {
     section 'mypy: types in plugins/'
     wait "$mypy_process" || { cat "$work/mypy"; exit 1; }
     cat "$work/mypy"
+}
+
+fast_checks() {
+    begin_fast_checks
+    end_fast_checks
 }
 
 # ansible-lint starts Ansible for each playbook, which would compile the collection each time. yamllint has already run.
@@ -131,9 +140,10 @@ case $what in
         ;;
     test)
         select_areas "${@:2}"
-        fast_checks
+        begin_fast_checks
         section 'pytest: unit tests'
         pytest -n "$(nproc)" --dist worksteal "${areas[@]}" -m 'not slow' tests/unit tests/conformance/render
+        end_fast_checks
         # These fork for each run of a module, which is faster without the unit tests in memory.
         section 'pytest: the other tests that are not marked as slow'
         run_pytest $(($(nproc) + 1)) -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
@@ -145,7 +155,10 @@ case $what in
         ANSIBLE_CALLBACK_RESULT_FORMAT=yaml ANSIBLE_LOCALHOST_WARNING=false as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
         section 'pytest: slow tests'
-        run_pytest $(($(nproc) + 2)) -m slow tests
+        run_pytest $(($(nproc) + 2)) -m slow --ignore tests/unit --ignore tests/conformance/render tests
+        section 'pytest: slow unit tests'
+        # pytest exits with 5 if an area has none.
+        run_pytest "$(nproc)" -m slow tests/unit tests/conformance/render || [ "$?" = 5 ]
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2
