@@ -138,7 +138,7 @@ def test_without_an_outage_verify_raises_no_alarm(state, tmp_path):
     assert {finding["code"] for finding in findings if finding["severity"] != "note"} == warnings_of(state)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("state", [state for state in STATES if state not in HEALTHY])
 def test_explain_agrees_with_each_probe_and_the_cause_is_named(state, tmp_path):

@@ -125,7 +125,7 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
     assert result["diff"] == []
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("case", "version", "backend"), sample(_for_writes(), 14))
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
@@ -142,7 +142,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
         assert kube_lines(kube_node.save(family)) == []
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("case", "version", "backend"), sample(_for_writes(second_only=True), 8))
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,

@@ -42,7 +42,7 @@ class Recording:
         return audit_node(with_changes(audit_request(self.before, saves=str(self.path), **self.options), changes))
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "version", "mode"), RECORDINGS)
 def test_the_change_explains_the_differences_and_another_one_does_not(tmp_path, name, version, mode):

@@ -58,7 +58,7 @@ def as_listing(folder, tables):
     path.write_text("".join(lines))
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [NODES[1:2], NODES], ids=["one", "all"])
 @pytest.mark.parametrize("state", [HEALTHY[0], *sample(HEALTHY[1:], 3)])

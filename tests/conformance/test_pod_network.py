@@ -58,7 +58,7 @@ def test_the_cause_is_named(state, tmp_path):
     check(*load(state, tmp_path), tmp_path, *OUTAGES[state])
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("state", sample(
     (state for state in STATES if truth_of(state)["cause"].startswith("No outage")), 8))

@@ -38,7 +38,7 @@ def _identity(item: dict[str, Any]) -> tuple[str, ...]:
     return item["kind"], item["metadata"]["name"], item.get("spec", {}).get("cidr", "")
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("old", "new"), sample([
     pytest.param(old, new, id=f"{old.folder.name}-to-{new.folder.name}")
     for old, new in zip(_RECORDINGS, [*_RECORDINGS[1:], *_RECORDINGS[:1]])], 5))

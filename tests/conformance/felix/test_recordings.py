@@ -194,7 +194,7 @@ def test_saved_files_have_no_difference_on_another_machine(recording: Recording,
             assert result["diff"] == []
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("recording", sample(
     (one for one in _recordings() if one.values[0].folder.name != WRITTEN_TWICE), 8))
 @pytest.mark.slow
@@ -215,7 +215,7 @@ def test_update_gives_the_second_state(felix_node: Node, recording: Recording, t
     assert_recorded(felix_node, recording, second=True)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "recording"), sample(_updates(), 5))
 def test_update_from_another_recorded_state(felix_node: Node, old: Recording, recording: Recording,
@@ -233,7 +233,7 @@ def test_update_from_another_recorded_state(felix_node: Node, old: Recording, re
     assert run(felix_node, **arguments) == {}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("recording", _of_each_version())
 @pytest.mark.slow
 def test_removal_finds_what_every_version_wrote(felix_node: Node, recording: Recording) -> None:

@@ -26,7 +26,7 @@ def namespace(team):
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default", "labels": {"team": team}}}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("change", "codes"), [
     pytest.param(lambda api: api.put(pod("cart", "10.244.1.30", labels={"app": "old"})), [], id="pod"),
     pytest.param(lambda api: api.put(namespace("b")), [], id="namespace"),

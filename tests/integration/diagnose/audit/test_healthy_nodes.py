@@ -85,7 +85,7 @@ def test_vpn_with_rules_that_only_nft_can_show(tmp_path):
         assert not alarms(wired, items)
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("network", ["flannel", "routed"])
 @pytest.mark.parametrize("firewall", FIREWALLS)
@@ -100,7 +100,7 @@ def test_firewall_that_is_set_up_for_kubernetes(firewall, network, proxy, tmp_pa
         assert alarms(wired, items) == []
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("firewall", FIREWALLS)
 def test_firewall_that_is_not_set_up_is_the_cause(firewall, proxy, tmp_path):

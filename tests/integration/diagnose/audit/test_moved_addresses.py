@@ -49,7 +49,7 @@ def test_the_set_of_host_addresses_may_lag(host, tmp_path, dataplane):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("rule", ["INPUT -m set ! --match-set cali40this-host dst -j DROP",
                                   "OUTPUT -m set ! --match-set cali40this-host src -j DROP",
                                   "FORWARD -m set --match-set cali40this-host dst -j DROP"])

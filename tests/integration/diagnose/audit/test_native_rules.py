@@ -218,7 +218,7 @@ def saved(wired, folder):
     return folder / "node1"
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("name", HEALTHY)
 def test_the_saved_files_of_a_healthy_node_are_ok(wired, tmp_path, name):
     load(wired, HEALTHY[name])

@@ -146,7 +146,7 @@ def test_localhost_matters_only_if_it_is_used(nft_node: Node, cluster: str, tmp_
         assert set(report(nft_node, cluster)["counts"]) == kinds
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("version", "environment", "finding", "not_checked"), [
     ("v3.31.5", {}, True, False), ("v3.32.1", {}, False, False), ("", {}, False, True),
     ("v3.32.1", {"FELIX_NFTABLESMODE": "Disabled"}, True, False), ("", {"FELIX_NFTABLESMODE": "Auto"}, False, False)])

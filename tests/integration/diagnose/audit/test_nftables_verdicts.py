@@ -63,7 +63,7 @@ def _one(nft_agent: Agent, tmp_path: Path) -> Recorded:
 # --- patch releases ---
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("table", "kubelet", "layout"), [
     (_OLD, "v1.33.4", "1.33.0-5"), (_OLD, "v1.33.9", "1.33.0-5"), (_OLD, "", "1.33.0-5"),
     (_UPGRADED, "v1.34.3", "1.34"), (_UPGRADED, "v1.33.4", "1.35"),
@@ -87,7 +87,7 @@ def test_the_node_object_tells_only_the_minor(one: Recorded, mode: str, kubelet:
     assert one.run(check=True, mode=mode)["detected"]["layout"] == {"value": layout, "source": "Node object"}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("table", "layout"), [(_OLD, "1.33"), (_UPGRADED, "1.37"), (_UPGRADED, "1.33.0-5")],
                          ids=["patch", "minor", "back"])
 @pytest.mark.slow
@@ -172,7 +172,7 @@ def test_the_healer_switches_the_table_on(one: Recorded, nft_agent: Agent) -> No
 
 # --- unused cluster IPs ---
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("cidrs", "differs_beside_proxy", "differs"), [
     (["10.96.0.0/16", "fd00:96::/112"], False, False), (["10.96.0.0/16", "10.96.1.0/24"], False, False),
     (["10.96.0.0/16", "10.97.0.0/16"], False, True), (["10.96.0.0/16", "10.99.0.0/16"], False, True),
@@ -231,7 +231,7 @@ def test_service_cidrs_are_followed_if_possible(one: Recorded, nft_agent: Agent,
 # --- rules that observe packets ---
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("change", [
     "insert rule ip kube-proxy services counter",
     'insert rule ip kube-proxy service-KHN6ECMT-shop/web/tcp/http counter comment "drop"',

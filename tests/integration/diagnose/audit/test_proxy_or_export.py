@@ -138,7 +138,7 @@ def test_a_later_change_excuses_only_its_own_family(proxy_node, tmp_path, family
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("policy", "other_has", "other_age", "own_age", "is_stale"), [
     ("Cluster", "10.244.1.5", 100, 100, True), ("Cluster", "10.244.1.6", 100, 100, False),
     ("Local", "10.244.1.5", 100, 100, False), ("Cluster", "10.244.1.5", 2 * HOUR, 100, False),

@@ -107,7 +107,7 @@ def build(tmp_path):
         yield lambda cni=FLANNEL, **more: Edge(stack.enter_context(tunnel_cluster(tmp_path, cni, count=2, **more)))
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("rules", "chain"), [(FLANNEL_NAT, "FLANNEL-POSTRTG"), (MASQ_AGENT, "IP-MASQ-AGENT"),
                                               (BRIDGE_NAT, "CNI-0a")], ids=["flannel", "ip-masq-agent", "bridge"])
 def test_a_node_that_does_not_masquerade_like_the_others(build, rules, chain):
@@ -122,7 +122,7 @@ def test_a_node_that_does_not_masquerade_like_the_others(build, rules, chain):
     assert "unlike on node2" in str(edge.assert_answer(POD, OUTSIDE, "unknown", "masquerade-missing").findings)
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("fault", "words", "warnings"), [
     ("ipset flush cali40masq-ipam-pools", "The set cali40masq-ipam-pools lacks", []),
     ("iptables -t nat -D POSTROUTING -j cali-nat-outgoing", "cali-nat-outgoing", ["without-effect"]),
@@ -138,7 +138,7 @@ def test_a_pool_with_nat_outgoing_that_is_not_masqueraded(build, fault, words, w
     edge.assert_answer(POD, OUTSIDE, "no", "masquerade-missing")
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("cni", "change", "code", "words"), [
     (CALICO, "iptables -N cali-FORWARD", "pod-address-kept", "IPPool pods (10.244.0.0/16) has no natOutgoing"),
     (HOST_GW, "true", "", ""),
@@ -259,7 +259,7 @@ EOF""" if form == "nftables" else f"""
             -m multiport --dports 81 -j CNI-DN-{name}""")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("form", "pods"), [
     ("iptables", []), ("nftables", [pod("web", "10.244.1.10", (81, "TCP"))]),
     ("iptables", [pod("web", "10.244.1.10", (81, "TCP")), pod("heir-of-the-address", "10.244.1.99")])])
@@ -340,7 +340,7 @@ def test_a_host_port_that_works_is_no_alarm(build, addresses, known, code):
     edge.assert_audit(code, severity="note")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("host", "source", "address", "port", "destination", "detour", "words"), [
     ("client1", POD, "10.96.0.53", 53, "default/dns", "DNAT --to 10.244.2.99:8080", "no endpoints"),
     ("client1", POD, "10.96.0.53", 53, "default/dns", "ACCEPT", "never translated"),

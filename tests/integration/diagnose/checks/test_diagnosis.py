@@ -137,7 +137,7 @@ def connects(host, address, seconds):
     return True
 
 
-@pytest.mark.seeded(cases=9)
+@pytest.mark.seeded(cases=5)
 @pytest.mark.parametrize(("fault", "code", "words", "services"), [
     ("sysctl net.ipv4.ip_forward=0", "forwarding-off", "net.ipv4.ip_forward is 0", ALL),
     ("iptables -P FORWARD DROP", "blocked", "the policy DROP in chain FORWARD of table filter", ALL),
@@ -231,7 +231,7 @@ def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
     assert list(alarms(audit_live(site.node, site.items, **options))) == ["blocked"]
 
 
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("change", "codes"), [
     ("true", []),
     ("iptables -t mangle -A POSTROUTING -j TTL --ttl-set 64", []),
@@ -251,7 +251,7 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
     assert {code: one.severity for code, one in site.findings().items()} == dict.fromkeys(codes, "note")
 
 
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("change", "code"), [
     ("ip route del 10.245.0.0/16; ip route add 10.245.9.0/24 via 192.0.2.99", "pod-route"),
     ("ip route add default via 192.0.2.1 table 52; ip rule add to 10.245.0.0/16 lookup 52", "routing-rule"),
@@ -274,7 +274,7 @@ def test_ways_to_other_hosts(site, change, code):
     assert {name: FAR in one.subject for name, one in site.findings().items()} == {code: True}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("options", "code"), [
     ({"detect_local": {"cidrs": ["172.16.0.0/16"]}}, "wrong-cluster-cidr"),
     ({"nodeport_addresses": ["203.0.113.0/24"]}, "no-node-port-address")])

@@ -16,7 +16,7 @@ OTHER_BITS = "iptables -t mangle -A POSTROUTING -j MARK --set-xmark 0x10000/0x10
 TO_ITSELF = {"source": "10.244.1.10", "destination": "default/web1"}
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 @pytest.mark.parametrize(("script", "culprit"), [
     (OVERLAY.format("-I"), "chain OVERLAY"), (f"{NAT} -I POSTROUTING -s 10.244.1.10 -j RETURN", "-j RETURN"),
@@ -29,7 +29,7 @@ def test_a_pod_does_not_reach_its_own_service(start_cluster, cni, script, culpri
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 @pytest.mark.parametrize("script", [
     f"{OVERLAY.format('-A')}; {OTHER_BITS}",

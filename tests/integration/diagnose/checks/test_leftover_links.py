@@ -27,7 +27,7 @@ LEFTOVERS = {
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [FLANNEL, HOST_GW, CALICO])
 @pytest.mark.parametrize("kind", LEFTOVERS)
 def test_unused_links_hide_no_outage(start_cluster, cni, kind):

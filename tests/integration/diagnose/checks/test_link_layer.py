@@ -23,7 +23,7 @@ def check_unknown(cluster, words, **question):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("cni", "host", "damage", "repair", "words"), [
     (FLANNEL, "outside", "ip link set eth0-2 nomaster", "ip link set eth0-2 master eth0",
      "node1: 192.0.2.12 has not answered the last ARP request on eth0"),

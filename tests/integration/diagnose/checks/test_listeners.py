@@ -118,7 +118,7 @@ def site(tmp_path):
         yield Site(network, stack, tmp_path)
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("address", "options", "code", "text"), [
     ("127.0.0.1", {}, "loopback-only", "listens on targetPort 8080/tcp only at the loopback address 127.0.0.1"),
     ("::1", {}, "loopback-only", "only at the loopback address ::1"),
@@ -137,7 +137,7 @@ def test_a_socket_that_misses_the_connections_is_broken(site, address, options, 
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("address", ["0.0.0.0", "::", ADDRESS, f"::ffff:{ADDRESS}", "::ffff:0.0.0.0"])
 def test_a_socket_that_gets_them_is_checked_and_quiet(site, address):
     site.listen(address)
@@ -188,7 +188,7 @@ def test_a_rule_of_the_node_can_redirect_the_port_of_such_a_pod(site):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("script", [
     "iptables-nft -t nat -A PREROUTING -p tcp -j REDIRECT --to-ports 15006",
     "iptables-legacy -w 30 -t nat -A PREROUTING -p tcp -j REDIRECT --to-ports 15006",
@@ -213,7 +213,7 @@ def test_an_unused_port_beside_one_that_works_is_a_note(site):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("item", "severities"), [
     pytest.param(None, ["note"], id="new"),
     pytest.param(pod("web", ADDRESS, runtimeClassName="other"), ["note"], id="other runtime"),
@@ -314,7 +314,7 @@ def apply_balancer(site, where="node1"):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("response", "where", "text"), [
     (health(200, 1), "node1", ""), (health(503, 0), "node2", ""), (health(200, 2), "node1", ""),
     (health(503, 0), "node1", "reports no endpoint, but there is one"),

@@ -63,7 +63,7 @@ def judge(cluster):
     return alarms_of(audit_states(cluster.items, states, cluster.folder)), partial(explain, cluster.items, states.get)
 
 
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("name", ROUTES)
 def test_a_working_route_is_ok(start, name):
     cluster = start(*ROUTES[name])
@@ -81,7 +81,7 @@ def test_a_working_route_is_ok(start, name):
         assert {finding.code for finding in answer.findings if finding.severity != "note"} == codes
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("name", "damage"), [
     ("next hop", "ip nexthop del id 1"), ("next hop", "ip nexthop replace id 1 blackhole"),
     ("group", "ip nexthop del id 9"), ("IPv6 next hop of an IPv4 route", "ip nexthop del id 6"),

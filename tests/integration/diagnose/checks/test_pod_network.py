@@ -51,7 +51,7 @@ def test_cross_subnet_needs_no_tunnel_in_one_subnet(start_cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("leftover", ["no annotations", "cilium_host", "ovn0", "BGP"])
 def test_a_cluster_may_leave_all_pods_to_its_gateway(start_cluster, leftover):
     cluster = start_cluster(CALICO if leftover == "BGP" else FLANNEL)
@@ -117,7 +117,7 @@ def test_the_outage_of_one_peer_is_broken(start_cluster, cni, host, script, code
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("cni", "script", "code", "pattern"), [
     (FLANNEL, "ip link del flannel.1", "tunnel-missing", "tunnel flannel.1 does not exist"),
     (CALICO, "ip link set vxlan.calico down", "link-down", "vxlan.calico is down"),

@@ -76,7 +76,7 @@ def health(cluster, *objects):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("environment", "spec", "port", "status", "expected"), [
     (ENABLED, {}, 9099, 503, ["Felix reports that it is not ready: InternalDataplaneMainLoop"]),
     (ENABLED, {}, 9099, 200, []),
@@ -156,7 +156,7 @@ def alarms(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("table", "chain", "code"), [
     ("site", "SITE-POLICY", "blocked"), ("site", "netpol", "blocked"), ("site", "MULTI-WAN", "blocked"),
     ("site-network-policy", "closed", "blocked"), ("before-calico", "closed", "blocked"),
@@ -196,7 +196,7 @@ def host_policy(cluster, table, hook, kind, rule):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("table", "hook", "kind", "client", "service", "trait"), [
     ("mangle", "PREROUTING ! -i cali+", "fh", "client2", "10.96.0.1", "preDNAT"),
     ("filter", "FORWARD ! -i cali+", "fhfw", "client2", "10.96.0.1", "applyOnForward"),

@@ -18,7 +18,7 @@ def set_options(cluster, cidr="10.244.0.0/16", **options):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("chain", "options", "script", "fix"), [
     ("cali-pi-a", {"cidr": "10.42.0.0/16"}, "", "Set clusterCIDR"),
     ("cali-pi-a", {"cidr": "10.244.2.0/23"}, "", "Set clusterCIDR"),

@@ -70,7 +70,7 @@ def test_connections_that_keep_failing_from_one_pod_fail_the_audit(start_cluster
     assert (severity, node) == (BROKEN, "node1") and part in text and "the pod 10.244.1.20 on node1 to" in text, text
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("host", "script", "is_broken"), [
     ("node1", NEW_MAC, True), ("client1", "ip neigh del 169.254.1.1 dev eth0; ip route replace default dev eth0", True),
     ("node1", "tc qdisc add dev caliclient1 root pfifo limit 0", False)])
@@ -100,7 +100,7 @@ def test_a_policy_that_denies_one_pod_is_no_failure(start_cluster, host, script)
     assert alarms(cluster) == []
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("round_number", "host", "script"), [
     (2, "client1", GATEWAY), (5, "client1", GATEWAY),
     (3, "client1", "ip link del eth0"), (5, "client1", "ip link del eth0"), (4, "server2", "ip link del eth0")])

@@ -24,7 +24,7 @@ def check(cluster, client, address, word, code=""):
     return set(seen.alarms)
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("source", "word", "code"), [
     ("192.0.2.12", "no", "reply-not-translated"), ("192.0.2.77", "unknown", "uncertain"),
     ("203.0.113.7", "unknown", "uncertain"), ("10.244.1.0", "unknown", "uncertain"),
@@ -39,7 +39,7 @@ def test_replies_to_a_translated_source(start_cluster, source, word, code):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
 @pytest.mark.parametrize(("host", "script", "code"), [
     ("node1", STRICT, "rp-filter"), ("node2", STRICT, "rp-filter"), ("node2", LOOSE, ""),

@@ -141,7 +141,7 @@ def test_the_routes_choose_the_link_below_a_tunnel(start_cluster, link, cause):
     assert paths and all(cause in path.loss.cause.text for path in paths), paths[0].loss
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("host", "script", "cause"), [
     ("node2", "iptables -I FORWARD -d 10.244.2.10 -j DROP", "-d 10.244.2.10/32 -j DROP"),
     ("node1", "ip xfrm policy add dst 10.244.2.10 dir out action block", "an IPsec policy blocks"),

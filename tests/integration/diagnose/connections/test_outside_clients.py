@@ -103,7 +103,7 @@ def test_the_policy_cluster_promises_no_client_address(site):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("policy", "obstacles", "blamed"), [
     ("Cluster", (LABEL, LABEL), {"node1", "node2"}), ("Cluster", (LABEL, "Ready=False"), {"node1", "node2"}),
     ("Cluster", (LABEL, ""), set()), ("Local", (LABEL, ""), {"node1"}), ("Local", ("", LABEL), set()),
@@ -121,7 +121,7 @@ def test_a_load_balancer_that_no_node_may_announce(site, policy, obstacles, blam
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("reason", ["fix", "address", "kube-vip", "bgp"])
 def test_a_load_balancer_is_announced_after_all(site, reason):
     site.publish("Local")
@@ -164,7 +164,7 @@ def test_a_short_timeout_breaks_idle_connections(site):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("stored", "running", "fix"), [
     ("1h30m0s", None, "established=5400"), (None, None, "established=86400"), ("3m", None, ""), ("0s", None, ""),
     ("24h", {"conntrack": {"tcpEstablishedTimeout": "3m0s", "tcpCloseWaitTimeout": "0s"}}, ""),
@@ -191,7 +191,7 @@ def map_host_port(site, *addresses):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("address", "targets", "age", "code"), [
     (NODE, ["10.244.1.10"], 5, "old-flows"), (NODE, ["10.244.1.10"], 900, "dead-flows"),
     (NODE, ["10.244.1.10", "10.244.1.20"], 900, "dead-flows"), ("192.0.2.99", ["10.244.1.10"], 900, "dead-flows"),

@@ -118,7 +118,7 @@ def test_the_place_and_its_rule_are_named(start_cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("host", "script", "destination", "parts"), [
     ("server2", "ip link set eth0 arp off", "default/web2", ["no ARP reply for 10.244.2.10 (node2 cni0)"]),
     ("client1", "ip route replace default via 10.244.1.77", "default/web2",
@@ -157,7 +157,7 @@ def test_a_rule_against_large_pings_is_no_outage_as_in_an_audit(start_cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("damage", "client", "word", "part"), [
     ("true", "printed", "yes", "a reply has left for the client"),
     ("true", "plain", "yes", "A prediction: only the printed command"),

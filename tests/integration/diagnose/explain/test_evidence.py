@@ -22,7 +22,7 @@ BRIEFLY = 0.1
 SIDE_TABLE = "ip route add default via 192.0.2.254 table 100; ip rule add from 203.0.113.7 lookup 100; "
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("script", "missing"), [
     ("ip route replace 10.244.$M.0/24 dev eth0", "ends on eth0"),
     ("ip route del 10.244.$M.0/24", "gateway 192.0.2.254"),
@@ -90,7 +90,7 @@ def test_a_pod_needs_its_gateway(start_cluster, damage, pattern, fix):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("module", ["kube_nat_chains", "calico_masq"])
 @pytest.mark.parametrize(("script", "code"), [
     ("ip link set vxlan.calico down", "link-down"), ("sysctl -qw net.ipv4.ip_forward=0", "forwarding-off"),

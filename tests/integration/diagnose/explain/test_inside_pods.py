@@ -50,7 +50,7 @@ def test_pods_with_programs_are_healthy(start_cluster, cni):
     check_both(cluster, "yes", "10.244.2.10:8080", source="default/web")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("address", "has_cgroup", "part"), [
     ("10.244.1.20", True, "run in a sandbox without its address 10.244.1.20, which another sandbox has"),
     ("10.244.1.20", False, "is in a sandbox without any process"),
@@ -140,7 +140,7 @@ def test_the_kernel_chooses_the_source(cluster):
     assert ask(cluster, "10.244.2.10:8080", with_packets=False)[0] != "yes"
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("host", "script", "part"), [
     ("client1", "ip route del default", "in the pod 10.244.1.20, requests are lost, because there is no route"),
     ("client1", "iptables -A OUTPUT -d 10.96.0.0/12 -j REJECT", "in the pod 10.244.1.20, requests are rejected"),

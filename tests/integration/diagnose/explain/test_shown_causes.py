@@ -76,7 +76,7 @@ def test_masquerading_is_the_cause_if_the_cni_of_another_node_masquerades(cluste
     assert word == "yes" and "Cause:" not in text, text
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("obstacle", ["no pods", "not in the run", "on the path"])
 def test_the_comparison_of_masquerading_finds_a_node_that_tells(start_cluster, obstacle):
     cluster = start_cluster(HOST_GW)

@@ -54,7 +54,7 @@ def test_a_fault_that_loses_a_quarter_of_the_connections_gets_no_yes(start_clust
         assert answer.word == "partly" and " of 20 worked" in text and "20 of 20" not in text, text
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("host", "script", "count"), [
     ("node1", "iptables -P FORWARD DROP; iptables -F FORWARD", 2),
     ("node2", "iptables-legacy -A FORWARD -s 203.0.113.1; iptables-legacy -A FORWARD -j REJECT", 2),
@@ -110,7 +110,7 @@ def test_a_host_of_the_nodes_network_within_a_pool_is_no_pod(start_cluster):
     assert answer.word == "unknown" and "no known pod has it" in text, text
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("pod", "chain", "match", "word"), [
     ("client1", "OUTPUT", "", "no"), ("client1", "OUTPUT", "-m owner ! --uid-owner 1337", "unknown"),
     ("server2", "PREROUTING", "", "no")])

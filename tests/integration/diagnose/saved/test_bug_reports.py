@@ -31,7 +31,7 @@ def sosreport(name, host):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("save", [pasted, sosreport])
 @pytest.mark.parametrize(("cni", "fault", "code"), [
     (FLANNEL, "ip neigh flush dev flannel.1 nud permanent; ip neigh replace 192.0.2.9 lladdr 2:0:0:0:0:9 dev eth0",

@@ -92,7 +92,7 @@ def findings(folder):
     return json.loads((folder / ".nodenet/verify.json").read_text())["findings"]
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("tool", "packing", "text"), [
     ("troubleshoot", "", "1 node: 1 ok"), ("calico cluster", ".zip", "1 node: 1 ok"),

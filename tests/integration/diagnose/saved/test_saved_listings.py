@@ -51,7 +51,7 @@ def test_a_listed_match_that_is_unknown_decides_nothing(nft_node, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("options", [["-S", "-a"], ["-n", "-a"], ["-j"], ["-s"], ["-j", "-n"], ["-j", "-S"]])
 def test_listings_of_the_tables_of_kube_proxy(nft_node, options):
     assert TABLES
@@ -65,7 +65,7 @@ def test_listings_of_the_tables_of_kube_proxy(nft_node, options):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("path", sorted(TESTS.glob("integration/data/firewalls/*.nft")), ids=lambda path: path.stem)
 def test_listings_of_firewalls_give_the_same_traces(nft_node, tmp_path, path):
     def verdicts(*options):

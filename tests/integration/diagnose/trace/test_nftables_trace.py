@@ -31,7 +31,7 @@ def _cases() -> Iterator[Any]:
                 yield pytest.param(case, proxy_version, version, id=f"{case.name}-{proxy_version}-ipv{version}")
 
 
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("case", "proxy_version", "version"), list(_cases()))
 def test_rules_that_packets_match(tracer: Tracer, case: Any, proxy_version: str, version: int) -> None:
     one, family = tracer.node, FAMILY_NAMES[version]

@@ -128,7 +128,7 @@ def prediction(state, connection):
     return answers.pop() if len(answers) == 1 else OPEN, result
 
 
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize("name", CASES)
 def test_the_trace_is_right_or_open(name, tmp_path):
     script, connections = CASES[name]

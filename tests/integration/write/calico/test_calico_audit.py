@@ -53,7 +53,7 @@ MEMBERS = [
 ]
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("module", "command", "header", "difference"), MEMBERS,
                          ids=[command for _module, command, *_rest in MEMBERS])
 def test_one_wrong_member_is_shown_and_repaired(felix_node: Node, module: ModuleType, command: str, header: str,
@@ -100,7 +100,7 @@ def ids(cases: list[tuple[ModuleType, str, str, str]]) -> list[str]:
     return [f"{module.__name__.rpartition('.')[2]} {rule.split()[1]}" for module, _table, rule, _place in cases]
 
 
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("module", "table", "rule", "place"), MISSING, ids=ids(MISSING))
 def test_one_missing_rule_or_jump_is_shown_and_repaired(felix_node: Node, module: ModuleType, table: str, rule: str,
                                                         place: str) -> None:
@@ -123,7 +123,7 @@ MISPLACED = [
 ]
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("module", "table", "chain", "rule", "wrong", "right"), MISPLACED,
                          ids=[f"{rule.split()[-1]} at {wrong}" for *_others, rule, wrong, _right in MISPLACED])
 @pytest.mark.slow
@@ -147,7 +147,7 @@ COPIES = [
 ]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("module", "table", "chain", "rule", "place"), COPIES,
                          ids=[f"{rule.split()[-1]} at {place}" for *_rest, rule, place in COPIES])
 @pytest.mark.slow

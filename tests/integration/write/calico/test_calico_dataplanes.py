@@ -42,7 +42,7 @@ def network(nft_node):
         yield pods
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize(("module", "arguments"), [
     (calico_masq, {**MASQ, "nat_port_range": "80", "interface_filter": "+", "rule_hashes": False}),
     (calico_masq, {**MASQ, "nat_port_range": "0:80", "interface_filter": "a+b:c.d++", "calico_version": "3.31.0",

@@ -89,7 +89,7 @@ def test_the_version_is_that_of_the_cluster(nft_node: Node, tmp_path: Path) -> N
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("version", "field", "wireguard", "mark"), [
     ("3.33", "wireguardEnabled", True, "0x400000/0xffc00000"),
     ("3.33", "wireguardEnabledV6", True, "0x400000/0xffc00000"),

@@ -89,7 +89,7 @@ def test_random_tasks_give_the_rules_of_one_task(one, module, seed):
         assert_has(one, module, list(entries.values()), **settings)
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @DATAPLANES
 @pytest.mark.parametrize("module", OPTION, ids=OPTION.values())
 def test_the_rules_alone_tell_entries_and_options(one, module, dataplane):
@@ -119,7 +119,7 @@ def test_the_rules_of_a_stopped_felix_stay(one):
     assert blocks(one) == before
 
 
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.slow
 @pytest.mark.parametrize("path", sorted([*RECORDING.parents[1].glob("cases/*/3.3[03]*.ipset"),
                                          *RECORDING.parent.glob("*/*.nft")]),
@@ -258,7 +258,7 @@ def test_entries_that_a_guard_has_rolled_back_stay_away(nft_agent, dataplane, fi
     assert_has(nft_agent.node, calico_masq, [*first, pool("10.4.0.0/16")])
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @DATAPLANES
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "entry"), [

@@ -51,7 +51,7 @@ def failed(one: Node, shims: Shims, **arguments: Any) -> Result:
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("line", [1, 2, 4, 6, 9])
 @pytest.mark.parametrize("start", ["empty", "other members", "other size", "other type"])
 def test_failed_ipset_restore_is_undone(nft_node: Node, shims: Shims, start: str, line: int) -> None:

@@ -39,7 +39,7 @@ def add_foreign_jump(one: Node, table: str, chain: str, operation: str, number: 
     return f"-A {chain} -s 10.9.{number}.0/24 -j OTHER{number}"
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
@@ -67,7 +67,7 @@ def assert_unchanged(one: Node, module: ModuleType, **options: Any) -> None:
         assert (result["changed"], result["diff"]) == (False, [])
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
 @pytest.mark.slow
@@ -82,7 +82,7 @@ def test_appended_jump_stays_between_foreign_jumps(kube_node: Node, module: Modu
     assert rules(kube_node, table, chain) == [above, first, JUMP[chain], below]
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])

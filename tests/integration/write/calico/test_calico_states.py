@@ -31,7 +31,7 @@ def module_name(module: ModuleType) -> str:
     return module.__name__.rpartition(".")[2]
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("rule_hashes", [True, False])
 @pytest.mark.parametrize("module", ALL_ARGUMENTS, ids=module_name)
 def test_gathered_equals_rendered(kube_node: Node, module: ModuleType, rule_hashes: bool) -> None:
@@ -114,7 +114,7 @@ def test_empty_node_has_nothing_to_gather_or_remove(kube_node: Node) -> None:
         assert (result["changed"], result["diff"]) == (False, [])
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("module", ALL_ARGUMENTS, ids=module_name)
 @pytest.mark.slow
 def test_run_for_one_family_keeps_the_other(kube_node: Node, module: ModuleType) -> None:

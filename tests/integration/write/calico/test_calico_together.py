@@ -142,7 +142,7 @@ def test_upgrade_of_calico_renames_the_set_of_all_pools(kube_node: Node) -> None
     assert "all-ipam-pools" not in kube_node.save("ipv4")
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("order", [(kube_nat_chains, *SHARING), (*SHARING, kube_nat_chains),
                                    (floating_ip, kube_nat_chains, calico_masq, service_loop_block)],

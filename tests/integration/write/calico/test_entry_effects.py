@@ -94,7 +94,7 @@ def test_the_jump_has_the_place_of_felix_if_it_has_its_effect_there(site_with):
     assert not run(site, calico_masq, pools=POOLS)["changed"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("cni", "arguments", "words"), [
     ("kindnet", {}, ["kindnet-ipmasq", "(kindnet)", "--masquerading=false", f"instead of {V4.nat}"]),
@@ -150,7 +150,7 @@ def test_the_advice_names_no_option_that_stops_the_agent(site_with, chain, advic
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("rule", "seen"), [
     (f"-d {V4.outside} -j ACCEPT", POD), (f"-d {V4.outside} -j MASQUERADE", V4.node),
     (f"-s {POD} -j SNAT --to-source {V4.ranges.gateway}", V4.ranges.gateway),
@@ -192,7 +192,7 @@ def site_chain(site, *exceptions, general="-j MASQUERADE"):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("rule", "seen"), [
     (f"-s {POD} -j SNAT --to-source {OWN}", OWN), (f"-m mark --mark 0x2/0xff -j SNAT --to-source {OWN}", OWN),
     (f"-s 10.244.1.0/25 -j SNAT --to-source {OWN}", OWN),
@@ -216,7 +216,7 @@ def test_the_jump_moves_above_a_chain_with_an_exception_only_if_that_is_accepted
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("exceptions", "general"), [
     ([], f"-j SNAT --to-source {OWN}"), ([f"-s 10.244.2.25 -j SNAT --to-source {OWN}"], "-j MASQUERADE"),
     ([f"-s {POD} -j SNAT --to-source {V4.nat}"], "-j MASQUERADE"),

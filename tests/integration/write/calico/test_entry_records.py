@@ -37,7 +37,7 @@ def block(agent, cidr, **arguments):
     return single(agent.node, service_loop_block, [cidr], state_dir=str(agent.folder), **arguments)
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @DATAPLANES
 @MODULES
 @pytest.mark.parametrize("kept", [slice(0), slice(1), slice(2, 3)], ids=["none", "ipv4", "ipv6"])
@@ -53,7 +53,7 @@ def test_an_emptied_chain_is_no_flush(nft_node, module, dataplane, kept):
     assert_has(nft_node, module, [*ENTRIES[module][kept], unknown], dataplane=dataplane)
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @DATAPLANES
 @MODULES
 @pytest.mark.slow

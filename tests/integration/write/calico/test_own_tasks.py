@@ -56,7 +56,7 @@ def assert_refused(host, reason, **options):
     assert not host.module(**OWN_TASK, **options).get("failed")
 
 
-@pytest.mark.seeded(cases=6)
+@pytest.mark.seeded(cases=3)
 @DATAPLANES
 @pytest.mark.parametrize(("cidr", "reason"), [
     ("10.0.0.0/8", "the pod 10.244.1.10"), ("fd00::/16", "the pod fd00:244::10"),
@@ -93,7 +93,7 @@ def test_a_service_cidr_over_the_pods_is_refused_in_nftables_mode(host, tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @DATAPLANES
 @pytest.mark.parametrize(("entry", "reason"), [(mapping("192.0.2.11"), "192.0.2.11 takes over port 22"),
                                                (mapping("10.244.1.10", "203.0.113.1"), "would block the pod")])

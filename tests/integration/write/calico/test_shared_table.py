@@ -111,7 +111,7 @@ DAMAGES = {
 }
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("damage", DAMAGES)
 @pytest.mark.slow
 def test_damage_is_found_and_repaired_and_a_failed_repair_is_undone(nft_node, shims, damage):

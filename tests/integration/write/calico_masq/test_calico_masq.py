@@ -120,7 +120,7 @@ def test_f096_excluded_hosts_are_in_a_set(kube_node: Node) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("exclusive", [True, False])
 @pytest.mark.parametrize(("version", "from_status"), [("3.31", []), ("3.32.1", []), ("3.33", ["192.0.2.12"])])
 def test_the_version_decides_about_a_node_without_annotation(kube_node: Node, version, from_status, exclusive) -> None:

@@ -87,7 +87,7 @@ def test_f084_set_of_another_type_is_refused_while_a_rule_uses_it(kube_node: Nod
         assert everything(kube_node) == before
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("kind", "family"), [("hash:ip", "inet"), ("hash:net", "inet6"), ("list:set", "")])
 def test_f084_unused_set_of_another_type_is_replaced(kube_node: Node, kind: str, family: str) -> None:

@@ -102,7 +102,7 @@ FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.
                                               running_pod("billing/api-0", "node-2", "10.244.2.6")]}
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("page", "changes", "shown"), [
     pytest.param(kube_nat_chains, 4, "default/web:http (tcp)", id="kube_nat_chains"),

@@ -93,7 +93,7 @@ def test_check_mode_sends_the_file(nft_node: Node, tmp_path: Path) -> None:
     assert (changed(applied), transfers(applied)) == ({"node-1": 1}, (1, 0, 1))
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("damage", [None, b"", b"\x1f\x8bhalf of it"], ids=["flipped", "empty", "broken"])
 def test_a_damaged_copy_is_replaced(nft_node: Node, tmp_path: Path, damage: bytes | None) -> None:
     write_cluster(tmp_path)

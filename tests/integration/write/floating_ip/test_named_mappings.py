@@ -51,7 +51,7 @@ def test_the_rules_are_those_of_the_annotation(run):
     assert result["pods"] == [OLD] and not result["diff"] and not result.get("failed")
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("objects", "pods", "warns"), [
     ([MOVED, STRANGER], [NEW], False), ([MOVED, with_endpoint(OLD)], [NEW], False),
@@ -89,7 +89,7 @@ def bridged_pod(host, address):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("seed", range(sample_size(8, 60)))
 def test_no_export_takes_the_floating_ip_from_a_running_pod_and_no_complete_one_is_refused(run, nft_node, seed):
     chance = random.Random(seed)

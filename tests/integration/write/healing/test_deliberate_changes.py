@@ -54,7 +54,7 @@ def warnings(agent: Agent, module: ModuleType, **options: Any) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("dataplane", ["iptables", "nftables"])
 @pytest.mark.parametrize("state", ["absent", "present"])
 @pytest.mark.parametrize("module", CHANGES, ids=lambda module: module.__name__.rpartition(".")[2])

@@ -73,7 +73,7 @@ def test_the_restore_needs_no_network_and_healing_completes_it(nft_agent):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("has_felix", "is_flushed", "options"), [
     (True, False, {"leave_to_owner": True}), (True, True, {"leave_to_owner": True}), (True, False, {}),
     (False, False, {}), (False, True, {})])

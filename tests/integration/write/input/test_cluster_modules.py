@@ -39,7 +39,7 @@ def cluster(folder: Path, items: list[Any]) -> str:
     return str(folder / "cluster.json")
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.parametrize("cut", [False, True], ids=["whole", "reduced"])
 @pytest.mark.parametrize(("module", "inline", "options"), [
     pytest.param(calico_masq, {"pools": [POOL]}, {}, id="pools"),

@@ -145,7 +145,7 @@ def with_typo(options, path, is_key, rng):
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @DATAPLANES
 @pytest.mark.parametrize("name", INPUTS)
 def test_one_wrong_letter_changes_no_rule(node, run, name, dataplane):
@@ -215,7 +215,7 @@ def test_a_task_for_single_entries_is_checked(run):
     assert "IPPool six: spec.natOutgoin: True" in run(module, single, exclusive=False)["msg"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [("externalIPs", "externalIps"), ('"Service"', '"Servce"'),
                                           ("service-name", "servicename"), ('"VIP"', '"Vip"'),

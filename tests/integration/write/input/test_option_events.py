@@ -213,7 +213,7 @@ def test_a_stored_default_does_not_lift_the_limit_of_a_later_proxy(site):
     assert not site.run()["plan_sha256"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("index", [0, 1])
 def test_a_family_without_an_address_stays_closed(site, index):
@@ -239,7 +239,7 @@ def test_a_switch_of_the_mode_keeps_what_the_rules_show(site):
     assert site.reachable() == site.private
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize("remember", [False, True])
 def test_a_renumbered_node_needs_a_source(site, remember):

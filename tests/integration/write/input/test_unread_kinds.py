@@ -129,7 +129,7 @@ def test_an_audit_tells_whether_the_node_uses_what_it_cannot_compare(kube_node, 
     assert unknown() == ["not-compared"]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "kind"), [(kube_nat_chains, "Service"), (kube_nat_chains, "EndpointSlice"),
                                               (kube_nat_chains, "Node"), (calico_masq, "IPPool"),

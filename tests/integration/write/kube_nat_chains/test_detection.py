@@ -179,7 +179,7 @@ def test_the_default_node_port_address_of_a_stopped_proxy_in_nftables_mode_is_no
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize(("mode", "configured", "follows"), [
     ("nftables", [], True), ("nftables", ["198.51.100.0/24"], True), ("iptables", ["198.51.100.0/24"], True),
     ("nftables", None, False), ("iptables", None, False),

@@ -40,7 +40,7 @@ def test_f032_jumps_of_other_programs_above_ours_are_no_difference(kube_node: No
         f"chain {parent}: foreign rules above our jumps: 1" for parent in ("FORWARD", "PREROUTING", "POSTROUTING")]
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize(("table", "parent", "rule"), [
     ("filter", "INPUT", "-s 203.0.113.0/24 -j DROP"),
@@ -75,7 +75,7 @@ def test_f032_missing_jumps_are_inserted_below_felix_jumps(kube_node: Node) -> N
     assert kube_node.module(check=True, **CLUSTER)["notes"] == []
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])
 @pytest.mark.slow

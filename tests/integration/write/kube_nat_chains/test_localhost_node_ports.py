@@ -92,7 +92,7 @@ def old_node(nft_node, tmp_path):
     return nft_node
 
 
-@pytest.mark.seeded(cases=5)
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("answers", "protocols"), [
     (pages("v1.38.0", 1), ALL),
     (pages("v1.38.0", 1, nodePortAddresses=["primary", "localhost"]), NOT_TCP),

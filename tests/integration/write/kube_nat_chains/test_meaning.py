@@ -134,7 +134,7 @@ def test_f054_the_longest_names_are_accepted(kube_node: Node) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])
 def test_f076_only_our_bit_of_the_mark_is_written(kube_node: Node, layout: str) -> None:

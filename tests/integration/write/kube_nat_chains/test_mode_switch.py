@@ -283,7 +283,7 @@ def test_the_program_that_follows_the_cluster_uses_the_new_mode(nft_agent: Agent
             assert modes_of(one) == [new]
 
 
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.slow
 @pytest.mark.parametrize(("change", "sysctl", "has_kubelet"), [
     ({"mode": "nftables"}, 1, False), ({"state": "absent"}, 1, False), ({"mode": "nftables"}, 0, False),

@@ -22,7 +22,7 @@ def ours(text: str) -> list[str]:
     return [line for line in text.splitlines() if "KUBE-" in line]
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])

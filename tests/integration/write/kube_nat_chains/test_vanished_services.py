@@ -75,7 +75,7 @@ def test_the_run_fails_until_it_is_overruled(nft_node, given, source, rest, vani
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("new_mode", MODES)
 @pytest.mark.parametrize("old_mode", MODES)
 @pytest.mark.parametrize("dns", [

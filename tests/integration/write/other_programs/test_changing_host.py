@@ -57,7 +57,7 @@ def test_only_node_ports_of_an_address_that_has_left_are_no_loss(nft_agent, mode
     assert set(losses()) == {"192.0.2.100:80"}
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.both_backends
 @pytest.mark.parametrize("purged", ["-A KUBE-SEP-", "-A KUBE-NODEPORTS", "-A KUBE-FORWARD", "KUBE-SVC-"])

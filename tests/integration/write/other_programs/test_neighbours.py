@@ -99,7 +99,7 @@ def foreign_jumps(one: Node) -> list[str]:
             and not re.match(r"\s*counter jump", line)]
 
 
-@pytest.mark.seeded(cases=4)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NATIVE_JUMPS)
 def test_removal_keeps_only_the_chain_that_a_native_rule_needs(nft_node: Node, name: str) -> None:

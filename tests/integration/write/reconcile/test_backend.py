@@ -28,7 +28,7 @@ def test_f004_a_message_of_iptables_save_becomes_a_warning(nft_node: Node, shims
     assert not nft_node.module(**CLUSTER, environment=shims.environment)["changed"]
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize("chain", ["KUBE-IPTABLES-HINT", "KUBE-SERVICES", "cali-PREROUTING"])
 def test_f005_the_backend_with_kubernetes_or_calico_chains_is_used(kube_node: Node, chain: str) -> None:

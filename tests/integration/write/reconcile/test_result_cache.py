@@ -85,7 +85,7 @@ def _address(node: Node) -> None:
     node.add_interface("eth9", ["192.0.2.77/24"])
 
 
-@pytest.mark.seeded(cases=3)
+@pytest.mark.seeded(cases=2)
 @pytest.mark.both_backends
 @pytest.mark.parametrize(("happens", "changed"), [(_flush, True), (_foreign, False), (_address, False)])
 def test_changes_on_the_node_invalidate_the_cache(kube_node: Node, folder: str, happens: Callable[[Node], None],

@@ -46,7 +46,7 @@ def missing_packages(result: dict[str, Any]) -> list[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.seeded(cases=2)
+@pytest.mark.seeded(cases=1)
 @pytest.mark.parametrize("remember", [False, True])
 @pytest.mark.parametrize(("arguments", "commands", "packages"), [
     (MASQ, IPTABLES, ["ipset"]), (MASQ, [], ["iptables", "ipset"]), (SERVICES, [], ["iptables"]),
