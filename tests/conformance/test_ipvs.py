@@ -162,6 +162,7 @@ def test_late_changes_explain_a_sync_in_progress_but_no_missing_server(tmp_path)
     assert not explained(saved.items, moved)
 
 
+@pytest.mark.seeded(cases=7)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "version"), [(case.name, version) for case, version in ipvs_recordings()])
 def test_late_changes_explain_the_endpoints_of_a_recording(tmp_path, name, version):

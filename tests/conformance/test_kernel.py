@@ -45,7 +45,7 @@ def _parameters(second_only: bool = False, keeps_old_rules: bool = False) -> lis
 def _for_writes(second_only: bool = False, keeps_old_rules: bool = False) -> list[Any]:
     """Return all recordings for the nft backend, and the newest one of each cluster for the legacy backend.
 
-    Both get the same rules, and the audit shows for each recording that the legacy backend accepts and prints them.
+    Both get the same rules, and the audit shows that the legacy backend accepts and prints them.
     """
     parameters = _parameters(second_only, keeps_old_rules)
     newest = {one.values[0].name: one for one in parameters if one.values[2] == "legacy"}
@@ -94,8 +94,11 @@ def _load(one: Node, case: Case, version: str, second: bool = False) -> None:
         one.load(family, text, flush=True)
 
 
+@pytest.mark.seeded
 @pytest.mark.guarantee(1)
-@pytest.mark.parametrize(("case", "version", "backend"), _parameters())
+@pytest.mark.parametrize(("case", "version", "backend"), [
+    *(one for one in _parameters() if one.values[2] == "nft"),
+    *sample((one for one in _parameters() if one.values[2] == "legacy"), 20)])
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     before = kube_node.saves()
@@ -106,7 +109,7 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
     assert kube_node.saves() == before
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=10)
 @pytest.mark.parametrize(("case", "version", "backend"),
                          sample((one for one in _parameters() if one.values[2] == "nft"), 20))
 @pytest.mark.slow

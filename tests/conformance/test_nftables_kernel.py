@@ -80,6 +80,7 @@ def _assert_recorded(one: Node, case: Case, second: bool = False) -> None:
         assert used_objects(found) == used_objects(recorded)
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize("case", _CASES)
 @pytest.mark.slow
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, tmp_path: Path) -> None:

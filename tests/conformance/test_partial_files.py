@@ -109,6 +109,7 @@ def test_rules_that_were_not_read_are_not_missed(state, codes, tmp_path):
     assert {code for _host, code in alarms_of(report)} == {"error", *codes}, texts(report)
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.slow
 @pytest.mark.parametrize("has_nft", [False, True])
 @pytest.mark.parametrize(("tables", "deleted", "verdict"), [

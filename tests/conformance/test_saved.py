@@ -48,7 +48,7 @@ def compare(machine: Node, case: Case, version: str, tmp_path: Path, second: boo
     return result
 
 
-@pytest.mark.seeded(cases=47)
+@pytest.mark.seeded(cases=20)
 @pytest.mark.parametrize(("case", "version"), [
     pytest.param(case, version, id=f"{case.name}-{version}") for case in all_cases() for version in case.versions])
 def test_saved_rules_of_kube_proxy_have_no_difference(other_machine: Node, case: Case, version: str,

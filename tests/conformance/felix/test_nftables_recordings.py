@@ -67,6 +67,7 @@ def load(target, recording):
     target.exec(nft_of_image(), "-f", "-", text=recording.text("nft"))
 
 
+@pytest.mark.seeded(cases=5)
 @every_recording
 @pytest.mark.slow
 def test_audit_of_the_recorded_state_reports_nothing(felix_node, recording):

@@ -69,7 +69,7 @@ def without_ids(lines):
     return Counter(re.sub(r"cali:[\w-]{16}", "", line) for line in lines.elements())
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=3)
 @pytest.mark.parametrize(("old", "new"), sample(_pairs([param.values[0] for param in iptables._recordings()]), 6))
 @pytest.mark.slow
 def test_in_iptables(old, new, tmp_path):

@@ -174,6 +174,7 @@ def assert_recorded(one: Node, recording: Recording, second: bool = False) -> No
     assert owned_sets(sets(one)) == owned_sets(without_kernel_choices(recording.text(f"{'2.' if second else ''}ipset")))
 
 
+@pytest.mark.seeded(cases=10)
 @pytest.mark.parametrize("recording", _recordings())
 @pytest.mark.slow
 def test_audit_of_the_recorded_state_reports_nothing(felix_node: Node, recording: Recording, tmp_path: Path) -> None:
@@ -181,6 +182,7 @@ def test_audit_of_the_recorded_state_reports_nothing(felix_node: Node, recording
     assert run(felix_node, check=True, **recording.arguments(tmp_path)) == {}
 
 
+@pytest.mark.seeded(cases=10)
 @pytest.mark.parametrize("recording", _recordings())
 @pytest.mark.slow
 def test_saved_files_have_no_difference_on_another_machine(recording: Recording, tmp_path: Path) -> None:

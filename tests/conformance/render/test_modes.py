@@ -22,7 +22,7 @@ NO_RULES = {table: Table(dict.fromkeys(chains, ()), dict.fromkeys(chains, "ACCEP
             for table, chains in BUILT_IN.items()}
 
 
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=6)
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("case", sample([pytest.param(case, id=case.name) for case in all_cases()], 6))
 @pytest.mark.slow

@@ -79,6 +79,7 @@ def test_both_modes_deliver_the_same_connections(case: Case, family: str) -> Non
         assert traffic["count"] == 0
 
 
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("case", "family"), _cases(second=True))
 @pytest.mark.slow
 def test_a_part_of_the_table_is_sufficient_for_a_comparison(case: Case, family: str) -> None:

@@ -59,7 +59,7 @@ def _cases() -> list[Any]:
 
 
 @pytest.mark.slow
-@pytest.mark.seeded
+@pytest.mark.seeded(cases=4)
 @pytest.mark.parametrize(("path", "sets", "version"), _cases())
 def test_recorded_rules(tracer: Tracer, path: Path, sets: Path, version: int) -> None:
     one = tracer.node

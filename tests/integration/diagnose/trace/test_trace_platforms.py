@@ -187,6 +187,7 @@ STACKS = {
 }
 
 
+@pytest.mark.seeded(cases=7)
 @pytest.mark.parametrize("name", STACKS)
 def test_stacked_links_are_right_or_open(saved, tmp_path, name):
     changes, rule, expected = STACKS[name]

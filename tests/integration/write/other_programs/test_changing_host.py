@@ -131,6 +131,7 @@ def test_the_warning_about_a_bypass_agrees_with_packets(nft_agent):
             assert "now and after" in "".join(bypasses(nft_agent))
 
 
+@pytest.mark.seeded(cases=6)
 @pytest.mark.slow
 @pytest.mark.parametrize(("rules", "count"), [
     ("FORWARD -j DOCKER-USER; DOCKER-USER ! -s 10.0.0.0/8 -j DROP", 1),

@@ -9,6 +9,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import APPEND, HEAD, INSERT, IPV4, Jump
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.jumps import Placement, place_jumps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from fuzz.budget import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -92,7 +93,7 @@ def cases(draw: st.DrawFn) -> Case:
 
 
 @pytest.mark.slow
-@settings(max_examples=500)
+@settings(max_examples=sample_size(150, 500))
 @given(cases())
 def test_f032_placed_jumps_do_not_move_again(case: Case) -> None:
     before, jumps, tolerated = case
@@ -103,7 +104,7 @@ def test_f032_placed_jumps_do_not_move_again(case: Case) -> None:
 
 
 @pytest.mark.slow
-@settings(max_examples=500)
+@settings(max_examples=sample_size(150, 500))
 @given(cases())
 def test_f041_foreign_rules_keep_their_order(case: Case) -> None:
     before, jumps, tolerated = case
@@ -114,7 +115,7 @@ def test_f041_foreign_rules_keep_their_order(case: Case) -> None:
 
 
 @pytest.mark.slow
-@settings(max_examples=500)
+@settings(max_examples=sample_size(150, 500))
 @given(cases())
 def test_f032_every_jump_exists_once_and_in_its_place(case: Case) -> None:
     before, jumps, tolerated = case

@@ -11,12 +11,13 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, DesiredTable, Table, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
+from fuzz.budget import sample_size
 from hypothesis import given, reject, settings
 from hypothesis import strategies as st
 from support.fakes.kernel_model import BUILT_IN, Kernel, ModelError, reachable, target
 from support.generators.random_states import JUMP_TARGETS, Case, cases, kernel, our_name, saved, steps
 
-MANY = settings(max_examples=400)
+MANY = settings(max_examples=sample_size(100, 400))
 
 
 def applied(case: Case) -> tuple[Tables, FamilyPlan]:

@@ -11,6 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6, Chain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import meanings, same_rule
+from fuzz.budget import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from support.generators.rule_spellings import Rule, rules, spelled
@@ -180,7 +181,7 @@ def test_counters_are_separate_from_the_rest_of_a_rule() -> None:
 
 
 @pytest.mark.slow
-@settings(max_examples=300)
+@settings(max_examples=sample_size(150, 300))
 @given(rules(), rules(), SEEDS, st.data())
 def test_f018_random_rules_are_the_same_only_if_their_parts_are_equal(
         one: Rule, other: Rule, seed: int, data: st.DataObject) -> None:

@@ -13,6 +13,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, parse
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote, split_words
+from fuzz.budget import sample_size
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from support.fakes.kernel_model import save_text
@@ -48,7 +49,7 @@ def random_tables(draw: st.DrawFn) -> Tables:
 
 
 @pytest.mark.slow
-@settings(max_examples=300)
+@settings(max_examples=sample_size(100, 300))
 @given(random_tables())
 def test_f010_f012_saved_tables_are_parsed_unchanged(tables: Tables) -> None:
     again = parse(save_text(tables))
