@@ -64,7 +64,10 @@ def _answer(client: socket.socket, archive: bytes) -> None:
     message, streams, _flags, _address = socket.recv_fds(client, 65536, 3)
     process = Path(f"/proc/{pid}")
     sys.argv[:] = os.fsdecode(message).split("\0")[:-1]
-    if Path(sys.argv[0]).read_bytes() != archive or _restrictions(process) != _restrictions(Path("/proc/self")):
+    # The client may have mounts of its own.
+    agent = process / "root" / sys.argv[0].lstrip("/")
+    if _restrictions(process) != _restrictions(Path("/proc/self")) or not agent.is_file() or (
+            agent.read_bytes() != archive):
         client.sendall(b"refused")
         return
     if is_detached := os.getsid(pid) == pid:

@@ -28,8 +28,7 @@ def run_on_server() -> None:
 
 
 # The program of ``Agent.run``, and the commands that a guard starts
-if os.path.basename(sys.argv[0]) == "sent.pyz" or sys.argv[1:4:2] in (["--state-dir", "check"],
-                                                                      ["--state-dir", "roll-back"]):
+if sys.argv[0].endswith("/sent.pyz") or " ".join(sys.argv[1:4:2]) in ("--state-dir check", "--state-dir roll-back"):
     run_on_server()
 # Imports create many objects and no garbage.
 gc.set_threshold(100_000)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import sys
 from pathlib import Path
 from typing import Any
@@ -42,6 +43,12 @@ print(json.dumps({**result, "warnings": warnings}))
 """
 
 
+@pytest.fixture(autouse=True)
+def _new_pythons() -> None:
+    """These tests are about the start of the agent, so no fork may stand for it. Each test sets this anew."""
+    os.environ["TEST_PYTHON_SERVER"] = ""
+
+
 def in_check(shims: Shims, tool: str, script: str) -> None:
     """Run a script before a tool, if the agent's command ``check`` has started it."""
     shims.add(tool, f'if grep -qazx check /proc/$PPID/cmdline; then {script}; fi\nexec "$REAL" "$@"')
@@ -51,8 +58,7 @@ def persist(agent: Agent, shims: Shims, **arguments: Any) -> dict[str, Any]:
     shims.add("systemctl", "echo enabled; echo ActiveState=active")
     return agent.node.module(module=_persist_rules, state_dir=str(agent.folder), agent=str(agent.sent),
                              agent_sha256=agent.sha256, units="always", unit_dir=str(shims.folder),
-                             environment={**shims.environment, "PYTHONPATH": str(SITE), "TEST_PYTHON_SERVER": ""},
-                             **arguments)
+                             environment={**shims.environment, "PYTHONPATH": str(SITE)}, **arguments)
 
 
 @pytest.mark.usefixtures("real_timer")
