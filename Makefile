@@ -51,10 +51,10 @@ help:
 	@echo "make test       Run before each commit: fast checks, and tests on the real kernel. Needs root"
 	@echo "                Run one area: AREA=write, change, follow or diagnose"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
-	@echo "                Run some: AREA=write,change"
+	@echo "                Run some: AREA=write,change, or PART=1/2"
 	@echo "make lint       Run all static checks: style, types, documentation. Run some: CHECKS=fast,slow,scenarios"
 	@echo "make test-all   Run what a release needs besides .ci/run. It resumes. Hours, needs root and micromamba"
-	@echo "                Run some: PARTS=scenarios,platforms,mutations,lab,versions"
+	@echo "                Run some: PARTS=slow,scenarios,platforms,mutations,lab,versions"
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
@@ -92,7 +92,7 @@ test:
 
 slow:
 	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/tests/tools/check.sh slow $(AREA)
+	@PART=$(PART) $(TOP)/tests/tools/check.sh slow $(AREA)
 
 test-all:
 	@$(TOP)/.ci/run all $(subst $(COMMA), ,$(PARTS))

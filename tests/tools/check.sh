@@ -4,7 +4,8 @@
 #   check.sh lint CHECKS    static checks: fast, slow or scenarios
 #   check.sh demo           the demo. It fails if it prints more lines than the variable MOST_LINES allows
 #   check.sh test [AREAS]   the fast static checks, and the tests that are not marked as slow. AREAS: like write,change
-#   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests
+#   check.sh slow [AREAS]   the playbook demo with the built collection, and the slow tests. The variable PART,
+#                           such as 1/2, selects some of them
 #
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
@@ -155,7 +156,8 @@ case $what in
         ANSIBLE_CALLBACK_RESULT_FORMAT=yaml ANSIBLE_LOCALHOST_WARNING=false as_user ansible-playbook \
             -i "$work/user/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml" metal.nodenet.demo
         section 'pytest: slow tests'
-        run_pytest $(($(nproc) + 2)) -m slow --ignore tests/unit --ignore tests/conformance/render tests
+        run_pytest $(($(nproc) + 2)) -m slow --part "${PART:-1/1}" --ignore tests/unit --ignore tests/conformance/render tests
+        [[ ${PART:-1/1} == 1/* ]] || exit 0
         section 'pytest: slow unit tests'
         # pytest exits with 5 if an area has none.
         run_pytest "$(nproc)" -m slow tests/unit tests/conformance/render || [ "$?" = 5 ]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import random
+import zlib
 from collections import defaultdict
 from pathlib import Path
 
@@ -17,6 +18,14 @@ from tools.areas import AREAS, areas_of
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--area", action="append", choices=AREAS, default=[], help="run this area. Can be repeated")
+    parser.addoption("--part", type=_part, default="1/1", metavar="K/N", help="run one of N parts of the tests")
+
+
+def _part(text: str) -> tuple[int, int]:
+    number, count = map(int, text.split("/"))
+    if not 1 <= number <= count:
+        raise ValueError(text)
+    return number, count
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -38,6 +47,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         if hasattr(item, "callspec") and "legacy" in item.callspec.params.values():
             item.add_marker(pytest.mark.slow)
+    number, count = config.getoption("part")
+    items[:] = [item for item in items if _part_of(item, count) == number]
+
+
+def _part_of(item: pytest.Item, count: int) -> int:
+    """Return the part of a test, which depends only on the name of its function. The upgrades are in the first."""
+    if item.nodeid.startswith("tests/upgrade/"):
+        return 1
+    return 1 + (zlib.crc32(item.name.partition("[")[0].encode()) * count >> 32)
 
 
 def _sample_cases(items: list[pytest.Item]) -> None:

@@ -41,6 +41,15 @@ def test_an_area_has_its_own_tests_and_those_of_all_areas(tmp_path) -> None:
     assert files == {_WRITE, "tests/upgrade/test_c.py"}
 
 
+def test_each_test_is_in_one_part_and_the_upgrades_are_in_the_first(tmp_path) -> None:
+    text = "".join(f"def test_{number}(): pass\n" for number in range(20))
+    files = dict.fromkeys([_WRITE, "tests/upgrade/test_c.py"], text)
+    first, second = (set(re.findall(r"^\S+::\S+", _pytest(tmp_path, files, "--collect-only", f"--part={part}").stdout,
+                                    re.MULTILINE)) for part in ("1/2", "2/2"))
+    assert len(first | second) == len(first) + len(second) == 40
+    assert {test.partition("::")[0] for test in second} == {_WRITE}
+
+
 def test_plays_and_cases_on_the_legacy_backend_are_slow(tmp_path) -> None:
     text = ("import pytest\n@pytest.mark.play\ndef test_play(): pass\n@pytest.mark.guarantee(1)\n"
             "@pytest.mark.parametrize('backend', ['nft', 'legacy'])\ndef test_both(backend): pass\n")
@@ -111,10 +120,12 @@ def _listed(*arguments: str) -> list[str]:
 
 def test_each_run_of_ci_has_all_its_commands(checkout) -> None:
     assert _ci(checkout) == _ci(checkout) == (0, _listed())
-    assert {"test", "slow", "lint CHECKS=slow", "demo MOST_LINES=150", "molecule SCENARIO=floating_ip"} <= {*_listed()}
+    assert {"test", "lint CHECKS=slow", "demo MOST_LINES=150", "molecule SCENARIO=floating_ip"} <= {*_listed()}
+    assert [command for command in _listed() + _listed("all") if command.startswith("slow")] == [
+        "slow PART=1/2", "slow PART=2/2"]
 
 
-@pytest.mark.parametrize("failing", ["slow", "demo MOST_LINES=150", "lint CHECKS=slow"])
+@pytest.mark.parametrize("failing", ["slow PART=1/2", "demo MOST_LINES=150", "lint CHECKS=slow"])
 def test_ci_fails_if_a_step_fails(checkout, failing) -> None:
     assert _ci(checkout, failing=failing) == (1, _listed())
 
