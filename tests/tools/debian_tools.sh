@@ -17,10 +17,11 @@ wrap() { # name of the command, program, its first argument
 }
 
 if [ ! -d bin ]; then
-    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]" \
+    echo "deb [target=Packages signed-by=/usr/share/keyrings/debian-archive-keyring.gpg]" \
         "${NODENET_DEBIAN_MIRROR:-http://deb.debian.org/debian} $release main" >sources.list
     apt=(apt-get -qq -o "Dir::Etc::SourceList=$cache/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::Cache=$cache"
-        -o "Dir::State::Lists=$cache/lists" -o Dir::State::Status=/dev/null -o Debug::NoLocking=1)
+        -o "Dir::State::Lists=$cache/lists" -o Dir::State::Status=/dev/null -o Debug::NoLocking=1
+        -o Acquire::GzipIndexes=false -o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkgcache.bin)
     "${apt[@]}" update >&2
     "${apt[@]}" install --download-only --no-install-recommends nftables ipset iptables >&2
     for package in archives/*.deb; do dpkg -x "$package" root; done
@@ -37,5 +38,6 @@ if [ ! -d bin ]; then
         done
     done
     mv new-bin bin
+    rm -r lists/* ./*pkgcache.bin
 fi
 echo "$cache/bin"
