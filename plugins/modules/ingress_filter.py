@@ -40,6 +40,10 @@ options:
     type: list
     elements: dict
     suboptions:
+      name:
+        description:
+          - What reviews and accepted losses call the entry, such as V(office-web). By default, its address and ports.
+        type: str
       address:
         description:
           - The address or network that clients connect to, such as a floating IP or a range of load balancers. By

@@ -6,8 +6,11 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache
+from ipaddress import ip_address
 from itertools import groupby
 from typing import Any, NamedTuple
 
@@ -21,6 +24,8 @@ from ..own_table.mapping_keys import PortRange, read_ports
 _ALL_ADDRESSES = {"0.0.0.0/0": IPV4, "::/0": IPV6}
 #: A name has at most so many ranges of ports, because it must fit into the comment of a rule.
 _NAMED_RANGES = 3
+#: A name is the comment of a rule, and a word of ``nodenet_accept``.
+_is_name = re.compile(r"[A-Za-z0-9][A-Za-z0-9_./:-]{0,62}").fullmatch
 
 
 class IngressEntry(NamedTuple):
@@ -28,15 +33,18 @@ class IngressEntry(NamedTuple):
 
     #: For messages, such as ``entries[2]``.
     place: str
-    #: Such as ``30080/tcp`` or ``192.0.2.25:25/tcp_587/tcp``. Users accept an edit by it.
+    #: The key ``name``; by default ``destination``. Users accept an edit by it.
     name: str
+    #: Such as ``30080/tcp`` or ``192.0.2.25:25/tcp_587/tcp``.
+    destination: str
     #: In each family that it has.
     rules: Mapping[str, IngressRule]
 
 
 def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list[IngressEntry]:
     """Return the entries in their order. Raises :class:`ObjectError`."""
-    entries = []
+    entries: list[IngressEntry] = []
+    by_name: dict[str, IngressEntry] = {}
     # Entries often share one long list.
     clients: dict[tuple[str, ...], Mapping[str, tuple[str, ...]]] = {}
     for index, raw in enumerate(raws):
@@ -47,8 +55,30 @@ def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list
         if texts not in clients:
             clients[texts], about_them = _read_clients(f"entries[{index}]", texts)
             warnings += about_them
-        entries.append(_read_entry(item, f"entries[{index}]", raw, clients[texts]))
+        entry = _read_entry(item, f"entries[{index}]", raw, clients[texts])
+        if (first := by_name.setdefault(entry.name, entry)).destination != entry.destination:
+            raise item.error("name", entry.name, f"is also the name of {first.place}. Give each entry its own")
+        entries.append(entry)
     return entries
+
+
+def refuse_zeros(raws: Iterable[Mapping[str, Any]]) -> None:
+    """Raise :class:`ObjectError` for ``0.0.0.0`` or ``::`` without a prefix. Stored entries can have them."""
+    for index, raw in enumerate(raws):
+        item = FieldReader(f"entries[{index}]", raw, [])
+        if _is_zero(raw.get("address")):
+            raise item.error("address", raw["address"], "is one address that no client uses. For all addresses of the "
+                             "node, leave out this key")
+        for position, text in enumerate(raw.get("allow") or ()):
+            if _is_zero(text):
+                raise item.error(f"allow[{position}]", text, "is one address that no client has. To let everybody in, "
+                                 f"give {'::/0' if ':' in text else '0.0.0.0/0'}")
+
+
+def _is_zero(text: object) -> bool:
+    with suppress(ValueError):
+        return isinstance(text, str) and not text.strip("0.:") and ip_address(text).is_unspecified
+    return False
 
 
 def rules_in_family(entries: Iterable[IngressEntry], family: str) -> list[IngressRule]:
@@ -56,7 +86,7 @@ def rules_in_family(entries: Iterable[IngressEntry], family: str) -> list[Ingres
     rules: dict[str, IngressRule] = {}
     for entry in entries:
         if family in entry.rules:
-            rules.setdefault(entry.name, entry.rules[family])
+            rules.setdefault(entry.destination, entry.rules[family])
     return list(rules.values())
 
 
@@ -68,14 +98,20 @@ def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any],
     ports = {protocol: [listed.numbers for listed in group]
              for protocol, group in groupby(ranges, lambda listed: listed.protocol)}
     network = None if raw.get("address") is None else read_network(item, "address", raw["address"], or_address=True)
-    name, address = _name(network, ranges), network.text.removesuffix("/128") if network else ""
+    destination, address = _destination(network, ranges), network.text.removesuffix("/128") if network else ""
     if network and network.family == IPV4:
         address = address.removesuffix("/32")
-    return IngressEntry(place, name, {family: IngressRule(name, address, ports, clients[family])
-                                      for family in ([network.family] if network else FAMILIES)})
+    name = raw.get("name")
+    if name is None:
+        name = destination
+    elif not (isinstance(name, str) and _is_name(name)):
+        raise item.error("name", name, "is no name. Give at most 63 letters, digits and characters of _./:-, and begin "
+                         "with a letter or a digit")
+    return IngressEntry(place, name, destination, {family: IngressRule(name, address, ports, clients[family])
+                                                   for family in ([network.family] if network else FAMILIES)})
 
 
-def _name(network: Network | None, ranges: Sequence[PortRange]) -> str:
+def _destination(network: Network | None, ranges: Sequence[PortRange]) -> str:
     texts = [ports.text for ports in ranges]
     if texts[_NAMED_RANGES:]:
         texts[_NAMED_RANGES:] = [hashlib.sha256(" ".join(texts).encode()).hexdigest()[:6]]

@@ -26,7 +26,7 @@ from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
 from ..reconcile.result import RunResult
 from ..trace.compare.admission import Admission, meetings
-from .entries import IngressEntry, read_entries, rules_in_family
+from .entries import IngressEntry, read_entries, refuse_zeros, rules_in_family
 from .intruders import end_intruders
 from .options import IngressOptions
 
@@ -67,7 +67,7 @@ def _ignored(entries: Sequence[IngressEntry], families: Sequence[str]) -> Iterat
     for entry in entries:
         if entry.rules.keys().isdisjoint(families):
             yield f"{entry.place} is ignored, because this run does not manage {next(iter(entry.rules))}"
-        elif entry.name not in deciding or first.setdefault(entry.name, entry).rules != entry.rules:
+        elif entry.name not in deciding or first.setdefault(entry.destination, entry).rules != entry.rules:
             yield f"{entry.place} is ignored, because earlier entries have all its ports, and the first one decides"
 
 
@@ -86,6 +86,8 @@ def _detect(options: IngressOptions, context: RunContext, earlier: EarlierRuns,
     if not options.has_desired_state:
         return Detection(options)
     refuse_empty_key(options, "address", "all addresses of the node")
+    if not (context.repeats_last_run or context.only_compares):
+        refuse_zeros(options.entries or ())
     warnings: list[str] = []
     name, is_node, objects = find_own_node(node_name_of(options.node_name or context.node.hostname()), options,
                                            cluster_objects(options, objects, warnings), warnings, context.node)

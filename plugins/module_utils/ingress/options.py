@@ -23,7 +23,8 @@ class IngressOptions(ModuleOptions):
     COVERS_DISABLED_FAMILIES = True
 
     entries: Sequence[Mapping[str, Any]] | None = option("list", elements="dict", options={
-        "address": {"type": "str"}, "ports": {"type": "list", "elements": "raw", "required": True},
+        "name": {"type": "str"}, "address": {"type": "str"},
+        "ports": {"type": "list", "elements": "raw", "required": True},
         "allow": {"type": "list", "elements": "str", "required": True}})
     pod_networks: Sequence[str] | None = option("list", elements="str")
     #: What only the controller knows about the cluster; see ``inside/detect.py``.

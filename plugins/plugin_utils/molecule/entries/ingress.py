@@ -66,6 +66,8 @@ class FilterEntry(NamedTuple):
 
 def _subject(given: Item) -> str:
     """Return a text such as ``ingress 192.0.2.25 25,587``."""
+    if given.get("name"):
+        return f"ingress {given['name']}"
     return " ".join(filter(None, ["ingress", given.get("address"),
                                   ",".join(map(str, check_type_list(given["ports"])))]))
 

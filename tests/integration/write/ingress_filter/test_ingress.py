@@ -40,7 +40,7 @@ def site(tmp_path):
 def test_the_first_entry_decides_and_the_cluster_gets_in(site):
     with site.connection(NEIGHBOUR, SERVER_PORT) as earlier, site.server.accept()[0] as served:
         site.node.four_ways(site.tables, **site.arguments([
-            {"ports": [NODE_PORT], "allow": [f"{OFFICE}/32", "198.51.100.2/31"]},
+            {"name": "office-web", "ports": [NODE_PORT], "allow": [f"{OFFICE}/32", "198.51.100.2/31"]},
             {"address": "2001:db8::/64", "ports": [SERVER_PORT], "allow": [OFFICE6]},
             {"ports": ["10000-32767", "53/udp"], "allow": []}]))
         earlier.sendall(b"open connections stay")
@@ -104,6 +104,10 @@ def test_bad_input_is_refused_before_any_write(site):
             ({"allow": ["10.0.0.0/33"]}, "allow[0]: '10.0.0.0/33' is not a CIDR"),
             ({"ports": []}, "entries[1]: ports: [] names no port"), ({"ports": [0]}, "ports[0]: 0 is not a port"),
             ({"ports": ["80/icmp"]}, "'80/icmp' is not a port"), ({"ports": ["90-80"]}, "'90-80' is not a port"),
+            ({"address": "0.0.0.0"}, "entries[1]: address: '0.0.0.0' is one address that no client uses"),
+            ({"allow": [OFFICE, "0::"]}, "allow[1]: '0::' is one address that no client has"),
+            ({"name": 'a "b"'}, "entries[1]: name: 'a \"b\"' is no name"),
+            ({"name": "10250/tcp_30080/tcp", "ports": [22]}, "is also the name of entries[0]"),
             ({"address": "node1"}, "entries[1]: address: 'node1' is not"), ({"address": ""}, "address: '' is not")]:
         result = site.run([FOR_OFFICE, {**FOR_OFFICE, **change}])
         assert result["failed"] and message in result["msg"], result
