@@ -106,7 +106,7 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
     if exchange.last.verdict == rules.UNKNOWN:
         return cause._replace(code=UNCERTAIN, outcome=Status.UNKNOWN)
     step = exchange.deciding_step
-    if step.chain == INGRESS and is_own_table(step.table) and (entry := entry_name_in(step.rule)):
+    if step.chain.startswith(INGRESS) and is_own_table(step.table) and (entry := entry_name_in(step.rule)):
         return Cause(KEPT_OUT, f"the ingress entry {one_line(entry)} keeps this client out", step)
     cause = engine_cause(cause, view, exchange, is_essential) or cause
     if view and cause.code == NO_ROUTE:

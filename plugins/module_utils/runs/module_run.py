@@ -155,6 +155,7 @@ def run_once(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]
             context.warnings += _warnings_about_node(definition.name, options, is_step=open_results is not None)
         if open_results is None:
             effects = _entry_effects(definition.name, result, context)
+        context.warnings += _side_effects(definition.name, result, context)
         context.reviewed = _ingress_fields(definition.name, result, context)
         add_harms(context.reviewed, harms)
         if options.state == "absent" and params.get("services"):
@@ -207,6 +208,23 @@ def _ingress_fields(module: str, result: RunResult, context: RunContext) -> dict
         return reviewed_fields(result.plans[0], context)
 
 
+def _side_effects(module: str, result: RunResult, context: RunContext) -> list[str]:
+    """Return what new rules do to connections that they are not about. The write of a role has had its review."""
+    is_reviewed = context.has_verdict and not context.options.check_mode
+    if not (result.changed and result.plans) or is_reviewed or context.only_compares:
+        return []
+    with context.timer.phase("traffic"):
+        if module == INGRESS_MODULE:
+            from ..detectors.untracked import untracked_warnings
+
+            return untracked_warnings(result.plans[0], context.node)
+        if module == "floating_ip":
+            from ..detectors.pod_policies import policy_warnings
+
+            return policy_warnings(*_mappings_around(result), context.node)
+    return []
+
+
 def _controller_fields(context: RunContext) -> dict[str, Any]:
     fields = {OFFER: context.offer, **context.reviewed,
               **{name: list(context.node.facts.get(name, ())) for name in (LEFT_OUT, DROPPED)}}
@@ -256,14 +274,20 @@ def _with_obstacle(result: RunResult, asks_proxy: bool) -> RunResult:
 def _with_held_addresses(result: RunResult, module: str) -> RunResult:
     if module != "floating_ip":
         return result
+    held = [list(mappings) for mappings in _mappings_around(result)]
+    return result._replace(held_addresses=held) if any(held) else result
+
+
+def _mappings_around(result: RunResult) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the internal address of each floating IP before and after a run of ``floating_ip``."""
     from ..felix import names
     from ..felix.floating_ips.chains import mappings_in
 
     chains = {"iptables": [names.FIP_DNAT],
               "nftables": [names.nft_chain("nat", names.FIP_DNAT), names.IN_OWN_TABLE[names.FIP_DNAT]]}
-    sides = zip(*(rules for plan in result.plans for chain in chains[plan.name] for rules in plan.rules_in(chain)))
-    held = [[address for rules in side for address in mappings_in(rules)] for side in sides]
-    return result._replace(held_addresses=held) if any(held) else result
+    sides = [rules for plan in result.plans for chain in chains[plan.name] for rules in plan.rules_in(chain)]
+    return (mappings_in(rule for before, _after in sides for rule in before),
+            mappings_in(rule for _before, after in sides for rule in after))
 
 
 def check_input(options: ModuleOptions) -> None:

@@ -26,7 +26,7 @@ FIP_DNAT, FIP_SNAT = "fip-dnat", "fip-snat"
 FIP_PREROUTING, FIP_OUTPUT, FIP_OUTGOING, FIP_FORWARD = "fip-prerouting", "fip-output", "fip-outgoing", "fip-forward"
 FIP_ANNOUNCED, FIP_NODES = "fip-announced", "fip-nodes"
 EGRESS, EGRESS_NODES = "egress", "egress-nodes"
-INGRESS, INGRESS_NODES = "ingress", "ingress-nodes"
+INGRESS, INGRESS_GROUPS, INGRESS_NODES = "ingress", "ingress-groups", "ingress-nodes"
 #: The set with the announced addresses of each module, and the chain that uses it.
 _ANNOUNCING = {FLOATING_IP_MODULE: (FIP_ANNOUNCED, FIP_FORWARD), EGRESS_MODULE: ("egress-announced", "egress-forward")}
 _FORWARD_PRIORITY = -1

@@ -142,6 +142,16 @@ def _interfaces(text: str) -> Ranges:
     return interface_names(name[:-1] + "+" if name.endswith("*") else name)
 
 
+def _incoming_kind(host: Host, text: str) -> Key:
+    def has_kind(value: str) -> Split:
+        if host.routing is None or value != '"bridge"':
+            raise ValueError(value)
+        return in_field(field.IN_INTERFACE, union(map(interface_names, filter(host.routing.is_bridge,
+                                                                              host.routing.links))))
+
+    return Key(text, named=has_kind)
+
+
 def _icmp_type(_host: Host, text: str, protocol: str) -> Key:
     return _field(text, field.ICMP_TYPE, lambda value: tuple(256 * one for one in (
         number_range(value) if value[:1].isdigit() else single(_ICMP_TYPES[protocol][value]))))
@@ -248,6 +258,7 @@ _KEYS: Sequence[tuple[str, Callable[..., Key]]] = [
     (r"meta ([io])iftype", lambda _host, text, side: _field(
         text, field.IN_INTERFACE if side == "i" else field.OUT_INTERFACE,
         {"loopback": LOOPBACK_INTERFACE}.__getitem__)),
+    (r"meta iifkind", _incoming_kind),
     # Traced packets are no fragments.
     (r"ip frag-off & (?:8191|16383|0x[13]fff)", lambda _host, text: Key(
         text, number_range, lambda values: always if contains(values, 0) else never)),
