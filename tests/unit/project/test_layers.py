@@ -29,7 +29,7 @@ _LAYERS = (
     ("audit", "probes"),
     ("diagnosis", "expectations"),
     ("egress", "ingress"),
-    ("felix", "sender"),
+    ("exposure", "felix", "sender"),
     ("inside",),
     ("kube_proxy",),
     ("own_table", "pods"),

@@ -9,13 +9,25 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.listeners import node_listeners, pod_sockets
+from ...netfilter.kernel.listeners import listener_programs, node_listeners, pod_sockets
 from ...netfilter.sockets import Listener, PodSockets
 from ..part import Part
 
 
 def _of_node(_node: object) -> list[Listener] | None:
     return node_listeners()
+
+
+def listener_key(listener: Listener) -> str:
+    """Return the key of a listener in ``LISTENER_PROGRAMS``."""
+    return f"{listener.address} {listener.port}/{listener.protocol}"
+
+
+def _programs(_node: object) -> dict[str, str] | None:
+    try:
+        return {listener_key(listener): name for listener, name in listener_programs().items()}
+    except OSError:
+        return None
 
 
 def _of_pods(_node: object) -> list[PodSockets] | None:
@@ -40,4 +52,6 @@ def _by_address(rows: Sequence[Sequence[Any]]) -> Mapping[str, PodSockets]:
 
 
 NODE_LISTENERS = Part("listeners", "listeners", read=_of_node, from_json=_listeners, unknown=[])
+LISTENER_PROGRAMS: Part[Mapping[str, str]] = Part("programs of listeners", "programs of listeners", read=_programs,
+                                                  from_json=dict, unknown={})
 POD_SOCKETS = Part("sockets of pods", "sockets of pods", read=_of_pods, from_json=_by_address, unknown=[])

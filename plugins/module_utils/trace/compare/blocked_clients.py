@@ -40,8 +40,8 @@ from .shapes import FEWEST_DESTINATIONS, Shapes
 from .traffic import RulesChange
 
 #: No client has or reaches such an address. Firewalls drop them against forged packets.
-_NO_CLIENTS = {IPV4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"),
-               IPV6: ("::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8")}
+NO_CLIENTS = {IPV4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"),
+              IPV6: ("::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8")}
 _OWN_TABLES = ("kube-proxy", "calico", OWN_TABLE)
 #: Work in proportion to the number of frontends is expected.
 _STEPS_PER_TRACE = 5_000
@@ -155,7 +155,7 @@ class _Firewall:
     def _sent_to(self, destinations: Sequence[Destination]) -> Iterator[Packets]:
         """Yield the connections of all clients. Of the destinations that no rule tells apart, one stands for all."""
         rules, seen = self._rules, set()
-        unreachable = union(map(network_ranges, _NO_CLIENTS[rules.family]))
+        unreachable = union(map(network_ranges, NO_CLIENTS[rules.family]))
         clients = complement(union([rules.local, unreachable]))
         shapes = Shapes([rules]) if len(destinations) > FEWEST_DESTINATIONS else None
         for destination in destinations:

@@ -101,7 +101,7 @@ class Walk:
         is_comparison = self._summaries is not None
         shows_each_rule = self._all_steps and not is_comparison
         needs_each_rule = shows_each_rule or (branch.observer and branch.observer.needs_each_rule)
-        return table.candidates(chain, branch, is_comparison, not needs_each_rule)
+        return table.candidates(chain, branch, not shows_each_rule, not needs_each_rule)
 
     def _send(self, base: BaseChain, rule: Rule, verdict: RuleVerdict, depth: int,
               verdicts: list[RuleVerdict]) -> list[Branch]:
