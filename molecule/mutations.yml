@@ -152,7 +152,7 @@
 - what: An ingress entry without an address also closes the ports of pods
   scenario: ingress_filter
   file: plugins/module_utils/netfilter/nftables/ingress_rules.py
-  old: 'else f"{ports} {_TO_NODE}"'
+  old: "else ports + without_address"
   new: "else ports"
 - what: A floating IP with ports has all its ports open
   tests: tests/integration/write/floating_ip/test_mapping_keys.py

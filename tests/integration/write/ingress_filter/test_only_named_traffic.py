@@ -12,6 +12,13 @@ from ipaddress import ip_address
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tcp_sockets import client_paths
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.all_rules import read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, single
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DROP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import CLIENT_PORTS, network_ranges
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from support.harness.debian_tools import NEWER, OLDEST, environment, tool
 from support.harness.node import node
@@ -74,6 +81,13 @@ def test_replies_of_dhcp_arrive_and_their_source_port_opens_nothing_else(site):
 
 @pytest.mark.slow
 def test_broadcasts_and_multicasts_cross_a_bridge_and_stay_out_of_the_node(site):
+    def check_trace():
+        rules, _notes = read_all_rules(KernelState(), "ipv4")
+        packets = Packets(*map(network_ranges, (NEIGHBOUR, "198.51.100.255")), single(17), CLIENT_PORTS, single(5353),
+                          in_interface=interface_names("br0"), state=NEW)
+        assert [(verdict, branch.all_steps()[-1].chain, branch.assumptions)
+                for verdict, branch in trace(rules, packets, record=True)] == [(DROP, "ingress-groups", ())]
+
     with node() as guest:
         site.node.exec("ip", "-batch", "-", text=f"""link add br0 up type bridge mcast_snooping 0
             link add guest up master br0 type veth peer name eth0 netns {guest.name}
@@ -90,6 +104,7 @@ def test_broadcasts_and_multicasts_cross_a_bridge_and_stay_out_of_the_node(site)
             allowed, other = (OFFICE6, NEIGHBOUR6) if ":" in group else (OFFICE, NEIGHBOUR)
             assert [arrives(site.clients, (client, 0), receiver, (group, 5353)) for client, receiver in (
                 (other, guest), (allowed, site.node), (other, site.node))] == [True, True, False], group
+        site.node.run_inside(check_trace)
 
 
 @pytest.mark.slow
