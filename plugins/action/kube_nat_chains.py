@@ -24,7 +24,7 @@ from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
 from ..plugin_utils.common.node.membership import NO_NODE, lacks_node, note_host
 from ..plugin_utils.common.node.rule_request import RuleRequests, module_cluster
-from ..plugin_utils.common.node.run_addresses import OPTION, hosts_option, node_hosts
+from ..plugin_utils.common.node.run_addresses import OPTION, node_hosts, option_of_own_task
 from ..plugin_utils.common.runtime.task_result import shown_as_skipped
 from ..plugin_utils.common.terminal import escaping, show_warning
 from ..plugin_utils.common.variables.access import NOT_THROUGH_PODS, wants_pod
@@ -96,7 +96,7 @@ class ActionModule(ActionBase):
             is_rule_module = self._task.action.rpartition(".")[2] in MODULE_ORDER
             of_task, export = Variables.of_task(self, variables), cluster.file.path if cluster else ""
             if is_rule_module and (hosts := node_hosts(options.values, export, self._task, of_task)) is not None:
-                options.values[OPTION] = hosts_option(hosts, self._task, of_task)
+                options.values[OPTION] = option_of_own_task(hosts, self._task, of_task)
             request = RuleRequests(self).request(options, cluster)
             sent = packed(request.arguments) if is_rule_module else request.arguments
             return request.explained(execute_module(self, sent, variables))

@@ -10,7 +10,7 @@ boot and after a flush, and reads no rules of other programs for it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -23,6 +23,10 @@ from .node_annotations import NODE_ANNOTATIONS
 
 if TYPE_CHECKING:
     from ..reconcile.context import RunContext
+
+#: How names in ``FoundInside.hosts`` begin. A host that was a Node counts only while the objects have that Node. The
+#: two others were never read: the inventory has an address, or a route leads to it.
+AS_NODE, LISTED, ROUTED = "Node ", "listed ", "routed "
 
 
 class ClusterAddresses(NamedTuple):
@@ -39,13 +43,12 @@ class ClusterAddresses(NamedTuple):
         if found.audited is not None:
             return found.audited
         items = list(mappings_among(list(objects)))
-        nodes = _addresses(entry.get("address") for node in _of_kind(items, "Node")
-                           for entry in mappings_among(value_at(node, "status", "addresses")))
+        nodes = list(chain.from_iterable(addresses_by_node(items)))
         closed = closed_pools(items)
         pools = [pool for pool in networks_among(value_at(item, "spec", "cidr") for item in _of_kind(items, "IPPool"))
                  if pool not in closed]
         of_input = cls([*given, *pod_cidrs(items), *pools, *_with_endpoints(closed, items, nodes)], nodes)
-        return of_input.joined([cls(networks) for networks in found.networks.values()]).joined(found.hosts.values())
+        return of_input.joined([*map(cls, found.networks.values()), *found.present_hosts(set(nodes)).values()])
 
     def joined(self, others: Iterable[ClusterAddresses]) -> ClusterAddresses:
         """Return these addresses together with others."""
@@ -90,6 +93,11 @@ class FoundInside(NamedTuple):
         except (LookupError, TypeError, AttributeError, ValueError) as error:
             raise ValueError(f"the last-applied configuration is damaged: kept.{KEPT_INSIDE}: {error!r}") from None
 
+    def present_hosts(self, of_nodes: Set[str]) -> dict[str, ClusterAddresses]:
+        """Return the hosts without those that have left the cluster. ``of_nodes``: the addresses of all Nodes."""
+        return {name: host for name, host in self.hosts.items()
+                if not (of_nodes and name.startswith(AS_NODE) and of_nodes.isdisjoint(host.nodes))}
+
     def to_kept(self) -> dict[str, Any]:
         """Return the part of ``Configuration.kept``."""
         return {KEPT_INSIDE: {"networks": {source: list(texts) for source, texts in self.networks.items()},
@@ -123,6 +131,12 @@ def pod_cidrs(objects: Sequence[Any]) -> list[str]:
     return networks_among(chain.from_iterable(
         (value_at(node, "spec", "podCIDR"), *list_or_empty(value_at(node, "spec", "podCIDRs")))
         for node in _of_kind(objects, "Node")))
+
+
+def addresses_by_node(objects: Sequence[Any]) -> list[list[str]]:
+    """Return the addresses in the status of each Node."""
+    return [_addresses(entry.get("address") for entry in mappings_among(value_at(node, "status", "addresses")))
+            for node in _of_kind(objects, "Node")]
 
 
 def addresses_of_cni(objects: Sequence[Any]) -> list[str]:

@@ -12,15 +12,14 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
-from ..agent.earlier_runs import last_configuration
-from ..cluster.inside import FoundInside
 from ..inside.detect import shown_by_host
 from ..node_state.from_kernel import KernelState
 from ..review import preview
 from ..review.outlook import outlook
 from ..runs.module_exit import exit_with
 from ..runs.module_run import validated_run
-from ..state_dir import DEFAULT_PATH, StateDir
+from ..runs.stored_steps import kept_hosts
+from ..state_dir import DEFAULT_PATH
 from .node_offer import node_offer
 
 
@@ -50,7 +49,6 @@ def main() -> None:
 
 def _inside(modules: Sequence[str], state_dir: str = DEFAULT_PATH) -> dict[str, Any]:
     """Return what the node shows to the other hosts of its play, and the hosts that all of some modules have kept."""
-    kept = [FoundInside.from_kept(last_configuration(StateDir(state_dir), module).kept or {}) for module in modules]
-    hosts = [set(found.hosts if found else ()) for found in kept]
+    hosts = [set(kept_hosts(state_dir, module)) for module in modules]
     return {"changed": False, "inside": list(shown_by_host(KernelState(read_only=True))),
             "kept_hosts": sorted(set.intersection(*hosts)) if hosts else []}

@@ -17,7 +17,10 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..code_archive import MAY_STAY
 from ..harms.used_names import read_used_names
+from ..inside.host_addresses import shown_addresses
 from ..netfilter.kernel import shared_reads
+from ..netfilter.nftables.own_table import INGRESS_MODULE
+from ..node_state.from_kernel import KernelState
 from ..review.judged_plans import differing_steps
 from ..review.step_effects import built_in_trials, compare_traffic, find_cut_bridges, warnings_about_effects
 from ..review.step_selection import other_selection, unmanaged_warnings
@@ -25,7 +28,7 @@ from ..runs.module_exit import WARNINGS, exit_with, outcome_of
 from ..runs.noted_runs import read_noted_runs
 from ..runs.pod_service_step import follow_pods
 from ..runs.steps import StepResult, StepsRun
-from ..runs.stored_steps import Step, other_guard, update_stored
+from ..runs.stored_steps import Step, kept_hosts, other_guard, update_stored
 from ..runtime_files import machine_identity
 
 
@@ -36,7 +39,8 @@ def main() -> None:
                             "effects": {"type": "dict"}, "own_trials": {"type": "dict"}, "note": {"type": "dict"},
                             "noted_runs": {"type": "dict"}, "selection": {"type": "dict"},
                             "exported_pods": {"type": "raw"}, "plain_names": {"type": "dict"},
-                            "used_names": {"type": "dict"}, MAY_STAY: {"type": "bool"}}, supports_check_mode=True)
+                            "used_names": {"type": "dict"}, "hosts": {"type": "dict"},
+                            MAY_STAY: {"type": "bool"}}, supports_check_mode=True)
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     with nullcontext() if module.params["writes"] else shared_reads.only_looking():
@@ -79,7 +83,16 @@ def _answer(module: AnsibleModule) -> StepResult:
             "other_guard": other_guard(steps), "effect_warnings": effect_warnings, "machine": machine_identity(),
             "noted_runs": read_noted_runs(module.params["noted_runs"]),
             "used_names": read_used_names(module.params["plain_names"]),
-            "built_in": built_in, "untried": untried}
+            "built_in": built_in, "untried": untried, "hosts": _hosts(module.params["hosts"])}
+
+
+def _hosts(request: Mapping[str, Any] | None) -> dict[str, Any] | None:
+    """Return the addresses of the node, and those that its filter has kept of all hosts. A module reports an error."""
+    if not request:
+        return None
+    result, has_failed = outcome_of(lambda: {"shown": list(shown_addresses(KernelState(read_only=True))),
+                                             "kept": kept_hosts(request["state_dir"], INGRESS_MODULE)}, {})
+    return None if has_failed else result
 
 
 def _write(run: StepsRun, params: Mapping[str, Any]) -> list[str]:

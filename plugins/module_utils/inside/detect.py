@@ -6,13 +6,17 @@
 The option ``run_addresses`` has what only the controller knows:
 
 ==============  =====================================================================================================
-``hosts``       the result of :func:`shown_by_host` for the hosts of the play that this run has read, by their names
+``hosts``       the networks of pods and the addresses of the hosts that this run has read, by their names
 ``unread``      the other hosts of the play, such as those beyond ``--limit``, with their addresses in the inventory
+``exported``    the hosts that are Nodes of the export and were not read. They are not among ``unread``
 ``inventory``   the names of all further hosts. One that an earlier play had stays a node until it leaves the inventory
+``own``         the name of this host
+``may_lack``    true if unknown nodes are no error: another look follows, or containers stand in for some hosts
 ``pods``        the addresses of some exported pods
 ==============  =====================================================================================================
 
-If the objects have Nodes, only ``ingress_filter`` gets hosts: those that have not joined yet.
+If the objects have Nodes, only ``ingress_filter`` gets hosts: the Nodes, whose status lacks their further
+addresses, and those that have not joined yet. See ``other_nodes.py`` for the nodes that a filter has besides.
 """
 
 from __future__ import annotations
@@ -21,7 +25,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
-from ..cluster.inside import ClusterAddresses, FoundInside, unknown_pods_error
+from ..cluster.inside import AS_NODE, LISTED, ClusterAddresses, FoundInside, addresses_by_node, unknown_pods_error
 from ..cluster.kinds import kinds_read, missing_kinds
 from ..netfilter.nftables.own_table import inner_addresses
 from ..netfilter.rules.addresses import family_of
@@ -31,7 +35,10 @@ from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, EarlierRuns
 from ..reconcile.owner import is_followed_node
 from ..state_dir import StateDir
-from .networks import NodeNetworks, PodEvidence, covers, host_addresses, local_pods
+from .host_addresses import shown_addresses
+from .links import HostShown
+from .networks import NodeNetworks, PodEvidence, covers, local_pods
+from .other_nodes import OtherNodes
 
 _NODE, _POOL = "Node", "IPPool"
 #: The options of either module.
@@ -52,12 +59,12 @@ class SourceEntry(NamedTuple):
     is_filter: bool = False
 
 
-def shown_by_host(node: NodeState) -> ClusterAddresses:
+def shown_by_host(node: NodeState) -> HostShown:
     """Return what a node tells the other hosts of its play. Raises ``NetfilterError``."""
     networks = [network for family in node.families()
                 for of_source in NodeNetworks(node, family, PodEvidence()).by_source({}).values()
                 for network in of_source]
-    return ClusterAddresses(sorted(networks), host_addresses(node))
+    return shown_addresses(node)._replace(pods=sorted(networks))
 
 
 def with_inside(module: str, detection: Detection[_Options], context: RunContext, earlier: EarlierRuns,
@@ -77,8 +84,8 @@ def with_inside(module: str, detection: Detection[_Options], context: RunContext
     detection = replace(detection, params=replace(detection.params, inside=found))
     if context.only_compares:
         return replace(detection, warnings=[*detection.warnings, *filter(None, [problem])])
-    if problem:
-        raise ValueError(problem)
+    if problem or search.unknown_nodes:
+        raise ValueError(problem or f"{entries[0].place}: {search.unknown_nodes}")
     return replace(detection, warnings=[*detection.warnings, *search.warnings(entries)])
 
 
@@ -107,7 +114,8 @@ class _Search:
         self.pods = [*local_pods(self._node), *([address] for address in self._of_run.get("pods", ()))]
         kinds = sorted(kinds_read(self._objects) & {_POOL})
         has_nodes = not missing_kinds(self._objects, [_NODE])
-        hosts = {} if has_nodes and not entries[0].is_filter else self._hosts()
+        self._is_filter, self._exported = entries[0].is_filter, addresses_by_node(self._objects)
+        hosts = {} if has_nodes and not self._is_filter else self._hosts()
         nodes = ClusterAddresses.of(self._objects).joined(hosts.values()).nodes
         evidence = PodEvidence(self._objects, self._given, nodes, self._of_run.get("pods", ()))
         self._by_family = {family: NodeNetworks(self._node, family, evidence) for family in self._families}
@@ -115,6 +123,10 @@ class _Search:
         own = ClusterAddresses.of(self._objects, self._given, FoundInside(networks)).pods
         hosts = {name: host._replace(pods=[network for network in host.pods if not covers(own, network)])
                  for name, host in hosts.items()}
+        #: Why a filter may keep out a node; empty if it does not.
+        self.unknown_nodes = ""
+        if self._is_filter and "unread" in self._of_run:
+            hosts = self._with_other_nodes(hosts, own)
         self.found = FoundInside(networks, hosts, [*kinds, _NODE] if has_nodes else kinds)
 
     def _networks(self) -> dict[str, list[str]]:
@@ -127,18 +139,40 @@ class _Search:
 
     def _hosts(self) -> dict[str, ClusterAddresses]:
         """Return the hosts of the play. One that this run has not read stays as it was."""
-        kept = self._kept.hosts if self._kept else {}
         if "unread" not in self._of_run:
-            return dict(kept)
+            return dict(self._kept.hosts if self._kept else {})
         unread: Mapping[str, Sequence[str]] = self._of_run["unread"]
-        hosts = {name: ClusterAddresses((), addresses) for name, addresses in unread.items() if addresses}
-        hosts.update({name: kept[name] for name in kept.keys() & {*unread, *self._of_run["inventory"]}})
+        earlier = self._kept.present_hosts(set().union(*self._exported)) if self._kept else {}
+        kept = {name.removeprefix(AS_NODE): host for name, host in earlier.items()}
+        staying = {*unread, *self._of_run.get("exported", ()), *self._of_run["inventory"]}
+        hosts = {name: host for name, host in kept.items() if name.removeprefix(LISTED) in staying
+                 or (self._exported and AS_NODE + name in earlier)}
+        hosts.update({(LISTED if self._is_filter else "") + name: ClusterAddresses((), addresses)
+                      for name, addresses in unread.items() if addresses and name not in hosts})
         for name, (networks, addresses) in self._of_run["hosts"].items():
             hosts[name] = ClusterAddresses(networks or kept.get(name, ClusterAddresses()).pods, addresses)
-        if unread and not (self._kept or self._options.remember):
+        lacks_others = unread.keys() - {self._of_run.get("own")} if self._is_filter else unread
+        if lacks_others and not (self._kept or self._options.remember):
             # Only the rules remember what earlier runs have read.
             hosts[""] = self._written()
-        return hosts
+        return {name: host for name, host in hosts.items()
+                if not (name.startswith(LISTED) and name.removeprefix(LISTED) in hosts)}
+
+    def _with_other_nodes(self, hosts: Mapping[str, ClusterAddresses],
+                          pods: Sequence[str]) -> dict[str, ClusterAddresses]:
+        """Return the hosts of a filter, and set ``unknown_nodes``. ``pods``: the networks that this node knows."""
+        others = OtherNodes(self._node, self._of_run, hosts, ClusterAddresses(pods).joined(hosts.values()).pods,
+                            self._exported, self._families)
+        routed = others.routed_hosts(self._kept.hosts if self._kept else {})
+        if not self._of_run.get("may_lack"):
+            self.unknown_nodes = others.problem(
+                routed, [entry["allow"] for entry in self._options.entries],
+                any(networks.of_whole_cluster(pods) for networks in self._by_family.values()))
+        of_nodes = set().union(*self._exported)
+        joined = [name for name, host in hosts.items()
+                  if name and not name.startswith(LISTED) and of_nodes.intersection(host.nodes)]
+        return {**routed, **{AS_NODE + name: hosts[name]._replace(pods=()) for name in joined},
+                **{name: hosts[name] for name in hosts.keys() - joined}}
 
     def _written(self) -> ClusterAddresses:
         return ClusterAddresses().joined(ClusterAddresses(*inner_addresses(self._node.own_table(family), self._module))

@@ -35,17 +35,14 @@ from ..node_state.state import NodeState
 from ..pods.local import LOCAL_PODS
 from ..trace.model.ranges import intersect, subtract, union
 from ..trace.model.values import network_ranges
+from .host_addresses import host_addresses
+from .links import POD_LINKS
 from .programs import ShownNetworks, read_shown
 
 #: The sources, as the last-applied configuration names them.
 POOLS, PROXY, CNI, CNI_OF_NODES, EXEMPTION = "pools", "kube-proxy", "cni", "cni of nodes", "exemption"
 #: ip-masq-agent exempts these by default, and many operators do.
 _PRIVATE_RANGES = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fd00::/8")
-#: The links on which a CNI gives the node an address among its pods.
-_POD_LINKS = ("cni", "cbr0", "kube-bridge", "cilium_", "flannel", "weave", "antrea-gw", "ovn", "tunl0", "vxlan.calico",
-              "vxlan-v6.calico", "wireguard.cali", "wg-v6.cali", "cali", "veth")
-#: Their addresses are the same on each node.
-_LOCAL_LINKS = ("docker", "br-", "virbr", "podman", "nodelocaldns")
 _BLOCK_SIZES = ("/26", "/122")
 
 
@@ -61,15 +58,6 @@ def local_pods(node: NodeState) -> list[Sequence[str]]:
     with suppress(NetfilterError):
         return [pod.addresses for pod in node.read(LOCAL_PODS) if pod.uid or pod.name]
     return []
-
-
-def host_addresses(node: NodeState) -> list[str]:
-    """Return the addresses at which other machines reach a node."""
-    links = node.read(NETWORK).links
-    uplinks = {name for routes in node.read(NETWORK).routes.values() for route in routes
-               if route.network.endswith("/0") for name in route.interfaces}
-    return fixed_addresses({name: link for name, link in links.items()
-                            if name in uplinks or not name.startswith((*_POD_LINKS, *_LOCAL_LINKS))})
 
 
 class PodEvidence(NamedTuple):
@@ -94,7 +82,7 @@ class NodeNetworks:
         self._pods = [*self._own_pods, *self._in_family(evidence.pods)]
         self._nodes = self._in_family([*evidence.nodes, *host_addresses(node)])
         self._gateways = self._in_family(fixed_addresses({name: link for name, link in network.links.items()
-                                                          if name.startswith(_POD_LINKS)}))
+                                                          if name.startswith(POD_LINKS)}))
         self._pod_cidrs = self._in_family(pod_cidrs(evidence.objects))
         #: :meth:`by_source` adds those that the CNI shows.
         self._of_single_nodes = self._pod_cidrs

@@ -12,6 +12,7 @@ from typing import Any
 from ..agent.commit_confirm.guard import guard_of_other_run
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_applied import MODULE_ORDER, has_configuration
+from ..cluster.inside import AS_NODE, FoundInside
 from ..netfilter.errors import NetfilterError
 from ..reconcile.owner import is_followed_node
 from ..state_dir import DEFAULT_PATH, StateDir
@@ -61,3 +62,9 @@ def has_new_cluster(module: str, params: Mapping[str, Any]) -> bool:
                 and last_configuration(state_dir, module).cluster_sha256 != params["cluster_sha256"]}
 
     return bool(outcome_of(compare, params)[0].get("is_new"))
+
+
+def kept_hosts(state_dir: str, module: str) -> dict[str, list[str]]:
+    """Return the addresses of the hosts that a module's runs have read. Raises ``NewerFormatError``, ``ValueError``."""
+    found = FoundInside.from_kept(last_configuration(StateDir(state_dir), module).kept or {}) or FoundInside()
+    return {name.removeprefix(AS_NODE): sorted(host.nodes) for name, host in found.hosts.items()}

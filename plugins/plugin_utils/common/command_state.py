@@ -145,6 +145,10 @@ class CommandState:
 
     #: The result of ``shown_by_host``.
     shown_by_hosts = SharedTable[Any]()
+    #: The export of a host whose look has shown its addresses, and these as a ``HostShown``.
+    shown_in_looks = SharedTable[Sequence[Any]]()
+    #: By use and checksum: an export, and the addresses that the filters of some of its nodes have kept of each host.
+    kept_hosts = SharedTable[Sequence[Any]]()
     #: The hosts for whose addresses a look waits, those that another host must ask, and those that were asked.
     awaited_hosts = SharedTable[Sequence[str]]()
     hosts_to_ask = SharedHosts()

@@ -1,6 +1,6 @@
 ---
 # A new node takes the options of kube-proxy from the others, so its look ends here.
-# So does that of a node which needs the addresses of the others, because the input has no Nodes.
+# So does that of a node which needs the addresses of the others, or has kept old ones.
 - name: Find the other nodes to ask
   metal.nodenet._change_step:
     step: choose_offers
@@ -24,7 +24,7 @@
 - name: Look at the node with the answers of the others
   metal.nodenet._change_step:
     step: finish_look
-  when: fleet_look.waits
+  when: fleet_look.waits or lookup('metal.nodenet._conductor', 'is_outdated', fleet_look.review)
 
 - name: Judge and write the changes
   ansible.builtin.import_tasks: judge.yml

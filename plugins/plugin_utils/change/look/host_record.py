@@ -67,6 +67,8 @@ class HostRecord:
     python: str = ""
     #: Whether a module has failed because the node shows that its cluster file is partial or old.
     has_wrong_cluster: bool = False
+    #: Whether the look has relied on the addresses that the node has kept of the other hosts.
+    uses_kept_hosts: bool = False
     #: Whether the review has the changes of the host, and whether a verdict has approved them.
     is_joined: bool = False
     is_approved: bool = False

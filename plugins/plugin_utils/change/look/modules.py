@@ -57,6 +57,8 @@ class NodeModules:
         #: The arguments that each module has got on the node.
         self.sent: dict[str, Mapping[str, Any]] = {name: known.sent for name, known in record.results.items()
                                                    if name in MODULE_ORDER}
+        #: From a first look with an export: what the node shows to other hosts, and what it has kept of them.
+        self.hosts: dict[str, Any] | None = None
 
     @cached_property
     def export(self) -> HostExport:
@@ -91,7 +93,8 @@ class NodeModules:
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request, noted_runs=request,
             selection=self._selection_request(is_first, has_saves), **for_real_run,
-            plain_names=self._names_request(has_saves))
+            plain_names=self._names_request(has_saves), hosts=self._hosts_request(is_first, has_saves))
+        self.hosts = self.hosts or plain(fields["hosts"])
         record.used_names = plain(fields["used_names"])
         self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
@@ -113,6 +116,11 @@ class NodeModules:
         settings = self.settings
         return {"state_dir": settings.state_dir, "asks_for_proxy": is_first and settings.may_keep_proxy,
                 "asks_for_stored": is_first and settings.asks_for_stored, "without_input": list(settings.without_input)}
+
+    def _hosts_request(self, is_first: bool, has_saves: bool) -> dict[str, Any] | None:
+        """Return what the node needs to answer with :attr:`hosts`. The filters of other hosts may need it."""
+        is_needed = is_first and self.settings.export and not (has_saves or self.settings.is_removal)
+        return {"state_dir": self.settings.state_dir} if is_needed else None
 
     def _names_request(self, has_saves: bool) -> dict[str, Any] | None:
         """Return the argument of ``read_used_names``."""

@@ -113,6 +113,8 @@ class OpenLooks:
     needs_verdict: bool = False
     #: A look ends only when other nodes have been asked.
     has_waiting: bool = False
+    #: A node has other addresses than some filter has kept, so the looks that have relied on these are repeated.
+    has_new_addresses: bool = False
     #: A look has not added its host to the review, because the host has no changes.
     has_unjoined: bool = False
 

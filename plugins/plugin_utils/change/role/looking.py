@@ -59,7 +59,7 @@ from .left_out import has_left_out, note_left_out
 from .new_nodes import other_nodes, waits_for_others
 from .plan import as_saved, remove_last_review
 from .play_hosts import with_other_hosts
-from .play_nodes import add_hosts, closed_beyond_limit, waits_for_hosts
+from .play_nodes import HostsOfLook, closed_beyond_limit
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
 from .request import RoleRequest
@@ -175,12 +175,12 @@ class HostLook:
     def _first_look(self, modules: NodeModules) -> dict[str, Any]:
         """Look at the node, or prepare the look that ends when the other hosts have been read."""
         record, settings = self.record, modules.settings
-        lacks_hosts = waits_for_hosts(modules.steps, settings, self._variables)
-        add_hosts(self._action, self._variables, settings)
+        hosts = HostsOfLook(modules, self._variables)
+        lacks_hosts = hosts.prepare()
         # Only a look tells whether a node is new.
         is_read_later = lacks_hosts and KUBE_PROXY not in settings.modules
         installed, done = ({}, {}) if is_read_later else self._read_node(modules, is_first=True)
-        if not (lacks_hosts or waits_for_others(settings, self._variables)):
+        if not (hosts.compare() or lacks_hosts or waits_for_others(settings, self._variables)):
             return self._finish(modules, installed, done)
         self._waits = True
         record.save()
@@ -197,7 +197,8 @@ class HostLook:
         is_new = waits_for_others(settings, self._variables)
         if others := is_new and other_nodes(self._action, self._variables, settings, self.record.review):
             modules.options(KUBE_PROXY).values["other_nodes"] = others
-        if add_hosts(self._action, self._variables, settings) or others:
+        self.record.is_joined = False
+        if HostsOfLook(modules, self._variables).add_options() or others:
             return self._finish(modules, *self._read_node(modules))
         return self._finish(modules, note_system_changes(modules), {})
 

@@ -1,23 +1,30 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Makes the hosts of the play the nodes of the cluster, if the input has no Nodes. See ``node_hosts``.
+"""Gives a look the addresses of the other hosts. See ``node_hosts`` for which of them a module needs.
 
 An inventory need not have the address of a host, so each host is asked. A look that needs the answers waits for them,
 in the tasks of ``new_nodes.py``. Those also ask the hosts of later batches, and those that have no such entries. A
-host beyond ``--limit`` is asked only if a node has kept nothing about it, so that a canary gets its final rules.
+host outside the run is asked only if a node has kept nothing about it, so that a canary gets its final rules.
+
+If all hosts are Nodes of an export and are looked at together, nobody is asked first. Each look relies on what its node
+has kept, and returns the node's own addresses. Only if the two differ are the looks repeated.
 """
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from typing import Any
 
 from ansible.errors import AnsibleError
 
+from ....module_utils.inside.links import HostShown
+from ....module_utils.netfilter.nftables.own_table import INGRESS_MODULE
 from ...common.command_state import STATE
-from ...common.node.run_addresses import OPTION, hosts_option, node_hosts
+from ...common.node.run_addresses import OPTION, hosts_option, node_hosts, shown_in_looks
 from ...common.report.groups import ModuleResult
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
@@ -26,51 +33,117 @@ from ...common.selection.host_pattern import hosts_beyond_limit
 from ...common.terminal import show_warning
 from ...common.variables.entry_lists import SEPARATOR, parts_of
 from ...common.variables.settings import INGRESS, Variables
-from ..look.host_settings import HostSettings
+from ..look.host_record import HostRecord
 from ..look.host_steps import HostSteps, plain
+from ..look.modules import NodeModules
 from ..records.host_changes import HostChanges
+from ..records.store import ReviewStore
 from ..report.containers import CONTAINER_GROUP
+from .protections import free_strategy
 
 _INSIDE = "inside"
 #: These hosts are asked one after the other. For the rest, the addresses in the inventory count.
 _MOST_BEYOND_LIMIT = 50
 
 
-def _hosts_by_module(action: Any, settings: HostSettings, variables: Variables) -> dict[str, list[str]]:
-    """Return the result of ``node_hosts`` for each module that has one."""
-    exports = {module: cluster.file.path for module, cluster in settings.clusters.items()}
-    return {module: hosts for module in settings.modules if not settings.is_removal and (hosts := node_hosts(
-        settings.steps[module].values, exports.get(module, ""), task_of(action), variables)) is not None}
+class HostsOfLook:
+    """The other hosts in the look of one host."""
 
+    def __init__(self, modules: NodeModules, variables: Variables) -> None:
+        self._modules, self._settings, self._variables = modules, modules.settings, variables
+        self._task, settings = task_of(modules.action), modules.settings
+        self._exports = exports = {module: cluster.file.path for module, cluster in settings.clusters.items()}
+        self._by_module = {module: hosts for module in settings.modules if not settings.is_removal and (
+            hosts := node_hosts(settings.steps[module].values, exports.get(module, ""), self._task, variables))}
+        self._needed = {host for hosts in self._by_module.values() for host in (*hosts.exported, *hosts.others)}
+        # The containers of Molecule stand in for real hosts, which it must not reach.
+        self._has_containers = CONTAINER_GROUP in variables.raw["groups"]
 
-def waits_for_hosts(steps: HostSteps, settings: HostSettings, variables: Variables) -> bool:
-    """Ask a host if its look needs the hosts of the play. Return whether the look must wait for some, and note them."""
-    by_module, kept = _hosts_by_module(steps.action, settings, variables), None
-    modules, needed = list(by_module), set().union(*by_module.values())
-    if not needed:
-        return False
-    if settings.host not in STATE.shown_by_hosts:
-        result = _ask(steps, settings.host, {"state_dir": settings.state_dir, "modules": modules})
-        if error_of(result):
-            # The look reports the error.
+    def prepare(self) -> bool:
+        """Set the options of the first look. Return whether it must wait for other hosts."""
+        raw, record = self._variables.raw, self._modules.record
+        is_together = (len(raw["ansible_play_batch"]) >= len(raw["ansible_play_hosts"])
+                       and not free_strategy(self._task.get_play()))
+        record.uses_kept_hosts = bool(self._by_module) and is_together and all(
+            hosts.export and not hosts.others for hosts in self._by_module.values())
+        waits = bool(self._needed) and not record.uses_kept_hosts and self._ask_first()
+        self.add_options(is_final=not (waits or record.uses_kept_hosts), with_shown=not record.uses_kept_hosts)
+        return waits
+
+    def add_options(self, is_final: bool = True, with_shown: bool = True) -> bool:
+        """Give the hosts to the modules that need them. Return False if there is no such module."""
+        for module, hosts in self._by_module.items():
+            self._settings.steps[module].values[OPTION] = {
+                **hosts_option(hosts, self._task, self._variables, hosts.shown() if with_shown else {}),
+                "may_lack": self._has_containers or not is_final}
+        return bool(self._by_module)
+
+    def compare(self) -> bool:
+        """Note what the first look has shown, and whether a filter lacks that. Return whether this look must wait.
+
+        Each look stores its own part before it reads the others, so one of any two looks finds their difference.
+        """
+        answer, record, host = self._modules.hosts, self._modules.record, self._settings.host
+        if not (answer and self._settings.export):
+            return record.uses_kept_hosts
+        export, shown = self._exports.get(INGRESS_MODULE, self._settings.export.path), HostShown(*answer["shown"])
+        STATE.shown_in_looks.set(host, [export, shown])
+        waits = record.uses_kept_hosts and self._await(self._askable(answer["kept"]).difference(answer["kept"]))
+        is_new = any(key.startswith(f"{record.review} ") and its_export == export and kept.get(host) != shown.senders
+                     for key, (its_export, kept) in STATE.kept_hosts.all().items())
+        if is_new or (record.uses_kept_hosts and self._is_outdated(export, answer["kept"])):
+            with ReviewStore.locked() as store:
+                looks = store.looks_of(record.review)
+                looks.has_waiting = looks.needs_verdict = looks.has_new_addresses = True
+            return record.uses_kept_hosts
+        return waits
+
+    def _is_outdated(self, export: str, kept: Mapping[str, Any]) -> bool:
+        """Most nodes have kept the same, so only the first of them compares it with the looks so far."""
+        digest = hashlib.sha256(json.dumps([export, kept], sort_keys=True).encode()).hexdigest()
+        if (key := f"{self._modules.record.review} {digest}") in STATE.kept_hosts:
             return False
-        kept = result["kept_hosts"]
-    hosts = list(map(str, variables.raw["ansible_play_hosts"]))
-    # The containers of Molecule stand in for real hosts, which it must not reach.
-    if kept is not None and CONTAINER_GROUP not in variables.raw["groups"]:
-        hosts += sorted(needed.difference(variables.raw["ansible_play_hosts_all"], kept))[:_MOST_BEYOND_LIMIT]
-    missing = [host for host in hosts if host in needed and host not in STATE.shown_by_hosts]
-    STATE.awaited_hosts.set(settings.host, missing)
-    return bool(missing)
+        STATE.kept_hosts.set(key, [export, kept])
+        return any(kept.get(host) != shown.senders for host, shown in shown_in_looks(export).items())
+
+    def _ask_first(self) -> bool:
+        host, kept = self._settings.host, self._needed
+        outside = self._needed.difference(self._variables.raw["ansible_play_hosts_all"])
+        if not all(other in STATE.shown_by_hosts for other in (host, *outside)):
+            result = _ask(self._modules.steps, host,
+                          {"state_dir": self._settings.state_dir, "modules": list(self._by_module)})
+            if error_of(result):
+                # The look reports the error.
+                return False
+            kept = result["kept_hosts"]
+        return self._await([other for other in self._askable(kept) if other not in STATE.shown_by_hosts])
+
+    def _askable(self, kept: Collection[str]) -> set[str]:
+        """Return the needed hosts of the run, and some outside it of which the node has kept nothing."""
+        raw = self._variables.raw
+        outside = [] if self._has_containers else sorted(self._needed.difference(raw["ansible_play_hosts_all"], kept))
+        return self._needed.intersection(map(str, raw["ansible_play_hosts"])).union(outside[:_MOST_BEYOND_LIMIT])
+
+    def _await(self, hosts: Collection[str]) -> bool:
+        STATE.awaited_hosts.set(self._settings.host, sorted(hosts))
+        return bool(hosts)
 
 
 def hosts_to_ask(batch: Collection[str]) -> list[str]:
     """Return the hosts for which some of a batch wait, unless they were asked."""
-    awaited = {host for waiting, hosts in STATE.awaited_hosts.all().items() if waiting in batch for host in hosts}
+    awaited = {host for waiting, hosts in STATE.awaited_hosts.all().items() if waiting in batch
+               for host in _without_looked(waiting, hosts)}
     hosts = sorted(host for host in awaited if host not in STATE.asked_hosts)
     for host in hosts:
         STATE.hosts_to_ask.add(host)
     return hosts
+
+
+def _without_looked(waiting: str, hosts: Collection[str]) -> Collection[str]:
+    """Leave out the hosts whose looks have shown all that a waiting host needs."""
+    if not HostRecord.read(waiting).uses_kept_hosts:
+        return hosts
+    return [host for host in hosts if host not in STATE.shown_in_looks]
 
 
 def ask_other_host(steps: HostSteps, host: str) -> None:
@@ -79,14 +152,6 @@ def ask_other_host(steps: HostSteps, host: str) -> None:
     if is_due and (error := error_of(_ask(steps, host, {"modules": []}))):
         show_warning(f"{host}: its addresses cannot be read, so the other hosts may take it for a server outside the "
                      f"cluster: {error}")
-
-
-def add_hosts(action: Any, variables: Variables, settings: HostSettings) -> bool:
-    """Give the hosts of the play to the modules that need them. Return False if there is no such module."""
-    by_module = _hosts_by_module(action, settings, variables)
-    for module, hosts in by_module.items():
-        settings.steps[module].values[OPTION] = hosts_option(hosts, task_of(action), variables)
-    return bool(by_module)
 
 
 def closed_beyond_limit(changes: HostChanges, task: Any, variables: Variables) -> list[str]:

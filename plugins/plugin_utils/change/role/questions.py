@@ -35,6 +35,14 @@ def _after_look(_variables: _Variables, look: Mapping[str, Any]) -> str:
     return "new_nodes.yml" if looks.has_waiting else "judge.yml"
 
 
+def _is_outdated(variables: _Variables, review: str) -> bool:
+    """Return whether the look of a host has ended with old addresses of another one."""
+    if not ReviewStore.read().looks_of(review).has_new_addresses:
+        return False
+    record = HostRecord.read(str(variables["inventory_hostname"]))
+    return record.uses_kept_hosts and not record.error
+
+
 def _has_unjoined(_variables: _Variables, review: str) -> bool:
     return ReviewStore.read().looks_of(review).has_unjoined
 
@@ -89,4 +97,4 @@ def _title(_variables: _Variables) -> str:
 
 QUESTIONS: Mapping[str, Callable[..., Any]] = {
     "after_look": _after_look, "has_unjoined": _has_unjoined, "batches": _batches, "lacks_canary": _lacks_canary,
-    "senders": _senders, "probing": _probing, "unfinished": _unfinished, "title": _title}
+    "senders": _senders, "probing": _probing, "unfinished": _unfinished, "title": _title, "is_outdated": _is_outdated}
