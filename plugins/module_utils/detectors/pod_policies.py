@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the new floating IPs whose pods have a network policy.
+"""Finds the new floating IPs whose pods have a network policy of Calico or kube-router.
 
 Another node takes a floating IP for an address outside the cluster, and masquerades the connections of its pods. The
 policy then sees that node as the client. A trace shows whether a policy is in force: it keeps some client from the pod.
@@ -12,11 +12,10 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 
-from ..diagnosis.networks import calico_policies
-from ..diagnosis.networks.all_engines import engine_of
 from ..felix.effects.programs import is_of_policy
 from ..messages import first_names, one_line
 from ..netfilter.errors import NetfilterError
+from ..netfilter.model import FAMILIES
 from ..netfilter.rules.addresses import family_of
 from ..node_state.state import NodeState
 from ..reconcile.all_rules import read_all_rules
@@ -41,9 +40,9 @@ def policy_warnings(before: Mapping[str, str], after: Mapping[str, str], node: N
     new = {external: internal for external, internal in after.items() if before.get(external) != internal}
     externals = []
     try:
-        for family in sorted(set(map(family_of, new))):
-            externals += _with_policy(node, family, {external: internal for external, internal in new.items()
-                                                     if family_of(external) == family})
+        for family in FAMILIES:
+            if own := {external: internal for external, internal in new.items() if family_of(external) == family}:
+                externals += _with_policy(node, family, own)
     except NetfilterError as error:
         return [f"it is unknown whether the pods of the new floating IPs have network policies: {one_line(error)}. "
                 f"{_EFFECT}"]
@@ -54,7 +53,7 @@ def policy_warnings(before: Mapping[str, str], after: Mapping[str, str], node: N
 
 def _with_policy(node: NodeState, family: str, mappings: Mapping[str, str]) -> list[str]:
     routed, _notes = read_all_rules(node, family, with_proxy_table=False)
-    if not any(_enforces_policy(Step("", table, chain, 0, "")) for table, model in routed.models.items()
+    if not any(is_of_policy(Step("", table, chain, 0, "")) for table, model in routed.models.items()
                for chain in model.chains):
         return []
     # Without routes, the sources of all clients pass the check of the reverse path.
@@ -69,12 +68,7 @@ def _with_policy(node: NodeState, family: str, mappings: Mapping[str, str]) -> l
         packets = Packets(complement(union([rules.received, pod])), pod, source_port=CLIENT_PORTS, state=NEW,
                           in_interface=interface_names(_SOME_UPLINK) if uplink == ANY else uplink,
                           out_interface=arrival_interface(routed, pod))
-        if any(verdict != ACCEPT and _enforces_policy(branch.all_steps()[-1])
+        if any(verdict != ACCEPT and is_of_policy(branch.all_steps()[-1])
                for verdict, branch in trace(rules, packets, record=True) if branch.steps):
             externals.append(external)
     return externals
-
-
-def _enforces_policy(step: Step) -> bool:
-    """Most chains of Calico have other purposes."""
-    return is_of_policy(step) or engine_of(step) not in (None, calico_policies.ENGINE)
