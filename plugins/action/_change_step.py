@@ -27,6 +27,7 @@ from ..plugin_utils.change.role.new_nodes import choose_hosts, read_offer
 from ..plugin_utils.change.role.protections import free_strategy
 from ..plugin_utils.change.role.request import REQUEST, RoleRequest
 from ..plugin_utils.change.role.rollout import begin_turn, choose_next_canary, end_batch, note_failure, write_alone
+from ..plugin_utils.change.role.source_moves import take_source_step
 from ..plugin_utils.change.role.undoing import Undo
 from ..plugin_utils.change.write.guarded import BatchNode
 from ..plugin_utils.change.write.run_probe import run_probe
@@ -57,6 +58,8 @@ class ActionModule(Step):
             "look": self._look, "finish_look": self._finish_look, "join": self._join,
             "choose_offers": lambda: choose_hosts(self, self.variables, self._record.review),
             "read_offer": lambda host: read_offer(self, self.variables, host),
+            "move_sources": lambda action, host: take_source_step(self, self.variables, self._record.review, action,
+                                                                  host),
             "summarise": self._summarise, "end": self._end,
             "begin": lambda title: begin_turn(self._modules, title, self._entry().with_current_objects,
                                               self._hosts.remaining),

@@ -22,6 +22,7 @@ from ..plugin_utils.change.role.loop_items import loop_options
 from ..plugin_utils.change.role.scenario_tasks import run_and_note
 from ..plugin_utils.common.module_task import run_task
 from ..plugin_utils.common.node.agent import execute_module
+from ..plugin_utils.common.node.listed_sources import note_task_sources, request_of_own_task
 from ..plugin_utils.common.node.membership import NO_NODE, lacks_node, note_host
 from ..plugin_utils.common.node.rule_request import RuleRequests, module_cluster
 from ..plugin_utils.common.node.run_addresses import OPTION, node_hosts, option_of_own_task
@@ -59,6 +60,7 @@ class ActionModule(ActionBase):
                 note_own_task(host, module, result)
             if counts and not result.get("failed"):
                 earlier.add_this_task()
+                note_task_sources(self._task.delegate_to or host, module, options.values)
             return result
 
         return run_task(self._task, variables, run_module)
@@ -97,6 +99,8 @@ class ActionModule(ActionBase):
             of_task, export = Variables.of_task(self, variables), cluster.file.path if cluster else ""
             if is_rule_module and (hosts := node_hosts(options.values, export, self._task, of_task)) is not None:
                 options.values[OPTION] = option_of_own_task(hosts, self._task, of_task)
+            if self._task.action.rpartition(".")[2] == INGRESS_MODULE and OPTION in options.values:
+                options.values[OPTION]["sources"] = request_of_own_task(self._task, of_task, export)
             request = RuleRequests(self).request(options, cluster)
             sent = packed(request.arguments) if is_rule_module else request.arguments
             return request.explained(execute_module(self, sent, variables))

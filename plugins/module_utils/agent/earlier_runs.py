@@ -13,6 +13,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ..cluster.pod_sources import KEPT_SOURCES
+from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..reconcile.definition import Detection, EarlierRuns
 from ..reconcile.states import ModuleOptions
 from ..runtime_files import read_runtime_file, write_runtime_file
@@ -21,6 +23,7 @@ from ..stored.format import NewerFormatError, StateError
 from . import last_applied
 from .last_applied import Configuration
 from .last_input import forget_params
+from .pod_entries import read_unstored
 from .result_cache import has_tables_of
 
 #: See ``endpoint_pods.py`` and ``role_entries.py``.
@@ -45,7 +48,9 @@ def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -
     stored, recorded = last_configuration(state_dir, module, guarded), _recorded(module)
     origins = read_runtime_file(f"origins-{module}")
     if stored.params is None:
-        return EarlierRuns({}, recorded, origins=origins)
+        # Neither an audit nor a run with only some hosts can find the sources of pods again.
+        unstored = (read_unstored(state_dir, module).kept or {}) if module == INGRESS_MODULE else {}
+        return EarlierRuns({key: unstored[key] for key in unstored.keys() & {KEPT_SOURCES}}, recorded, origins=origins)
     explicit = recorded if stored.explicit is None else frozenset(stored.explicit)
     inherited = {name: value for name, value in stored.params.items() if name not in explicit}
     return EarlierRuns({**inherited, **(stored.kept or {})}, recorded | explicit, origins=origins,

@@ -19,12 +19,13 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import EGRESS_MODULE, FLOATING_IP_MODULE, INGRESS_MODULE, PREFIXES, TABLE
 from ..pods.records import read_pod_record, write_bindings, write_pod_record
 from ..reconcile.owner import is_followed_node
+from ..reconcile.states import KEPT_INSIDE
 from ..runtime_files import FOLLOW_PODS, UNSTORED, is_running, read_runtime_file, write_runtime_file
-from ..state_dir import FOLLOW, StateDir
+from ..state_dir import FOLLOW, PENDING, StateDir
 from ..stored.format import StateError
 from ..stored.formats import LAST_APPLIED
 from .commit_confirm.guard import configuration_in_force
-from .last_applied import Configuration, refer_to_copy, store_cluster_file
+from .last_applied import Configuration, refer_to_copy, store, store_cluster_file
 from .lock import keep_only, locked
 from .opened_filter import is_opened
 from .own_entries import has_pod_names, needs_service
@@ -130,6 +131,27 @@ def pod_configurations(state_dir: StateDir) -> list[Configuration]:
             if names_pods(configuration) or (stored and read_pod_record(module)):
                 configurations.append(configuration)
     return configurations
+
+
+def configurations_with_inside(state_dir: StateDir) -> list[Configuration]:
+    """Return the configurations in force whose rules depend on the networks of pods, except damaged ones."""
+    configurations = []
+    for module in PREFIXES:
+        # Healing reports a damaged file.
+        with suppress(StateError):
+            configuration = configuration_in_force(state_dir, module) or kept_configuration(state_dir, module)
+            if configuration and KEPT_INSIDE in (configuration.kept or {}):
+                configurations.append(configuration)
+    return configurations
+
+
+def replace_in_force(state_dir: StateDir, configuration: Configuration) -> None:
+    """Put a configuration where the one in force is. Needs the lock. Raises ``StateError``."""
+    module = configuration.module
+    if configuration_in_force(state_dir, module) is None:
+        write_unstored(state_dir, configuration)
+    else:
+        store(state_dir, configuration, guarded=state_dir.exists(PENDING, f"{module}.json"))
 
 
 def needs_follower(state_dir: StateDir) -> bool:

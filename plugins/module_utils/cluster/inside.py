@@ -16,10 +16,12 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..messages import short_repr
+from ..netfilter.nftables.spelling import networks_without
 from ..netfilter.rules.addresses import family_of, parse_address, parse_network
 from ..reconcile.states import KEPT_INSIDE
+from .calico_selector import selects
 from .lenient import list_or_empty, mappings_among, value_at
-from .node_annotations import NODE_ANNOTATIONS
+from .node_annotations import CALICO_PREFIX, NODE_ANNOTATIONS
 
 if TYPE_CHECKING:
     from ..reconcile.context import RunContext
@@ -48,7 +50,8 @@ class ClusterAddresses(NamedTuple):
         pools = [pool for pool in networks_among(value_at(item, "spec", "cidr") for item in _of_kind(items, "IPPool"))
                  if pool not in closed]
         of_input = cls([*given, *pod_cidrs(items), *pools, *_with_endpoints(closed, items, nodes)], nodes)
-        return of_input.joined([*map(cls, found.networks.values()), *found.present_hosts(set(nodes)).values()])
+        whole = of_input.joined([*map(cls, found.networks.values()), *found.present_hosts(set(nodes)).values()])
+        return whole._replace(pods=networks_without(whole.pods, found.subnets))
 
     def joined(self, others: Iterable[ClusterAddresses]) -> ClusterAddresses:
         """Return these addresses together with others."""
@@ -76,6 +79,8 @@ class FoundInside(NamedTuple):
     kinds: Sequence[str] = ()
     #: The whole answer, if an audit has decided it. It is never kept.
     audited: ClusterAddresses | None = None
+    #: The parts of these networks, and of those in the input, that are subnets of nodes. They have no pods.
+    subnets: Sequence[str] = ()
 
     @classmethod
     def from_kept(cls, kept: Mapping[str, Any]) -> FoundInside | None:
@@ -89,7 +94,8 @@ class FoundInside(NamedTuple):
             hosts = {name: ClusterAddresses([parse_network(text).text for text in pods],
                                             [parse_address(text).text for text in nodes])
                      for name, (pods, nodes) in fields["hosts"].items()}
-            return cls(networks, hosts, list(fields["kinds"]))
+            return cls(networks, hosts, list(fields["kinds"]),
+                       subnets=[parse_network(text).text for text in fields.get("subnets", ())])
         except (LookupError, TypeError, AttributeError, ValueError) as error:
             raise ValueError(f"the last-applied configuration is damaged: kept.{KEPT_INSIDE}: {error!r}") from None
 
@@ -102,7 +108,7 @@ class FoundInside(NamedTuple):
         """Return the part of ``Configuration.kept``."""
         return {KEPT_INSIDE: {"networks": {source: list(texts) for source, texts in self.networks.items()},
                               "hosts": {name: list(map(list, host)) for name, host in self.hosts.items()},
-                              "kinds": list(self.kinds)}}
+                              "kinds": list(self.kinds), **({"subnets": list(self.subnets)} if self.subnets else {})}}
 
 
 def unknown_pods_error(place: str, family: str, address: str = "", is_filter: bool = False) -> ValueError:
@@ -145,11 +151,35 @@ def addresses_of_cni(objects: Sequence[Any]) -> list[str]:
                       for node in _of_kind(objects, "Node") for name in NODE_ANNOTATIONS)
 
 
+def subnets_of_cni(objects: Sequence[Any]) -> list[str]:
+    """Return the subnets in which Calico has found the Nodes."""
+    subnets = networks_among(value_at(node, "metadata", "annotations", f"{CALICO_PREFIX}IPv{version}Address")
+                             for node in _of_kind(objects, "Node") for version in (4, 6))
+    return [subnet for subnet in set(subnets) if not subnet.endswith("/128" if ":" in subnet else "/32")]
+
+
 def closed_pools(objects: Sequence[Any]) -> list[str]:
     """Return the IPPools that give no new pod an address. Most of them only exempt a network from masquerading."""
+    nodes = _of_kind(objects, "Node")
     return networks_among(value_at(pool, "spec", "cidr") for pool in _of_kind(objects, "IPPool")
-                          if value_at(pool, "spec", "disabled") is True
-                          or value_at(pool, "spec", "allowedUses") == ["LoadBalancer"])
+                          if not (is_for_pods(pool) and _may_select(value_at(pool, "spec", "nodeSelector"), nodes)))
+
+
+def is_for_pods(pool: Any) -> bool:
+    """Return whether an IPPool is enabled, and may be used for pods."""
+    uses = value_at(pool, "spec", "allowedUses") or ["Workload"]
+    return value_at(pool, "spec", "disabled") is not True and isinstance(uses, list) and "Workload" in uses
+
+
+def _may_select(selector: object, nodes: Sequence[Any]) -> bool:
+    """Return False only if the selector of a pool is known to select no node."""
+    if not (isinstance(selector, str) and selector.strip()):
+        return True
+    if not nodes:
+        return "".join(selector.split()) != "!all()"
+    with suppress(ValueError, TypeError, AttributeError):
+        return any(selects(selector, value_at(node, "metadata", "labels") or {}) for node in nodes)
+    return True
 
 
 def networks_among(texts: Iterable[object]) -> list[str]:

@@ -57,8 +57,8 @@ KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
     "ConfigMap": {**_TYPE, "metadata": {"name": True, "namespace": True}, "data": {PROXY_CONFIG_KEY: True}},
     "IPPool": {
         **_TYPE, "metadata": {"name": True},
-        "spec": dict.fromkeys((*POOL_RULE_FIELDS, "vxlanMode", "ipipMode", "blockSize", "disabled", "disableBGPExport"),
-                              True),
+        "spec": dict.fromkeys((*POOL_RULE_FIELDS, "vxlanMode", "ipipMode", "blockSize", "disabled", "disableBGPExport",
+                               "nodeSelector"), True),
     },
     # Which node has a block of a pool. Unlike an IPAMBlock, it does not change with each pod.
     "BlockAffinity": {**_TYPE, "metadata": {"name": True}, "spec": {"cidr": True, "node": True, "state": True}},

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 from ..trace.model.ranges import members
 from ..trace.model.values import address_number, network_ranges
-from .inside import networks_among, pod_cidrs
+from .inside import is_for_pods, networks_among, pod_cidrs
 from .lenient import mappings_among, value_at
 
 
@@ -38,7 +38,8 @@ class KnownPools(NamedTuple):
         items = [item for entry in mappings_among(list(objects))
                  for item in mappings_among(entry.get("items") or [entry])]
         pools = [item for item in items if item.get("kind") == "IPPool"]
-        cidrs = {is_open: networks_among(value_at(pool, "spec", "cidr") for pool in pools if _is_open(pool) == is_open)
+        cidrs = {is_open: networks_among(value_at(pool, "spec", "cidr") for pool in pools
+                                         if is_for_pods(pool) == is_open)
                  for is_open in (True, False)}
         return cls(cidrs[True], cidrs[False], pod_cidrs(items))
 
@@ -51,11 +52,6 @@ class KnownPools(NamedTuple):
         not_closed = set(addresses).difference(networks_with(self.closed, addresses))
         return {**networks_with([*in_sets, *(() if self.open else self.pod_cidrs)], not_closed),
                 **networks_with(self.open, addresses)}
-
-
-def _is_open(pool: Any) -> bool:
-    uses = value_at(pool, "spec", "allowedUses") or ["Workload"]
-    return value_at(pool, "spec", "disabled") is not True and isinstance(uses, list) and "Workload" in uses
 
 
 def networks_with(networks: Iterable[str], addresses: Iterable[str]) -> dict[str, str]:

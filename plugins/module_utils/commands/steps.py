@@ -15,6 +15,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 
+from ..agent.held_sources import read_sources
 from ..code_archive import MAY_STAY
 from ..harms.used_names import read_used_names
 from ..inside.host_addresses import shown_addresses
@@ -37,7 +38,7 @@ def main() -> None:
     module = AnsibleModule({"steps": {"type": "list", "elements": "dict"}, "writes": {"type": "bool"},
                             "outlook": {"type": "dict"}, "plans": {"type": "dict"},
                             "effects": {"type": "dict"}, "own_trials": {"type": "dict"}, "note": {"type": "dict"},
-                            "noted_runs": {"type": "dict"}, "selection": {"type": "dict"},
+                            "noted_runs": {"type": "dict"}, "selection": {"type": "dict"}, "sources": {"type": "dict"},
                             "exported_pods": {"type": "raw"}, "plain_names": {"type": "dict"},
                             "used_names": {"type": "dict"}, "hosts": {"type": "dict"},
                             MAY_STAY: {"type": "bool"}}, supports_check_mode=True)
@@ -82,6 +83,7 @@ def _answer(module: AnsibleModule) -> StepResult:
             "remembering": remembering, "differing": differing, "outlook": outlook,
             "other_guard": other_guard(steps), "effect_warnings": effect_warnings, "machine": machine_identity(),
             "noted_runs": read_noted_runs(module.params["noted_runs"]),
+            "sources": read_sources(**module.params["sources"]) if module.params["sources"] else None,
             "used_names": read_used_names(module.params["plain_names"]),
             "built_in": built_in, "untried": untried, "hosts": _hosts(module.params["hosts"])}
 

@@ -177,7 +177,8 @@ def _detect(options: EgressOptions, context: RunContext, earlier: EarlierRuns,
     from ..inside.detect import SourceEntry, with_inside
 
     return with_inside(EGRESS_MODULE, detection, context, earlier, [
-        SourceEntry(entry.place, entry.families, [to.text for to in entry.destinations or ()], _may_reach_pods(entry))
+        SourceEntry(entry.place, entry.families, [to.text for to in entry.destinations or ()], _may_reach_pods(entry),
+                    network=entry.network.text if entry.network else "")
         for entry in read_entries(options.entries or (), [])])
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from ..cluster.input import cluster_objects, node_name_of
 from ..cluster.inside import ClusterAddresses, addresses_of_cni
 from ..cluster.own_node import find_own_node
+from ..cluster.pod_sources import PodSources, nat_addresses
 from ..netfilter.model import FAMILIES, DesiredState
 from ..netfilter.nftables.ingress_rules import POD_LINKS, render_part
 from ..netfilter.nftables.own_table import INGRESS_MODULE
@@ -39,13 +40,14 @@ def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunC
     entries = read_entries(options.entries or (), warnings)
     objects = cluster_objects(options, objects, warnings) or ()
     inside = ClusterAddresses.of(objects, options.pod_networks, options.inside).joined(
-        [ClusterAddresses(nodes=addresses_of_cni(objects))])
+        ClusterAddresses(nodes=addresses) for addresses in (addresses_of_cni(objects), nat_addresses(objects),
+                                                            *options.sources))
     families = options.families_on(context.node)
     warnings += _ignored(entries, families)
     warnings += _left_open(entries, families, context.node)
     return OwnTableDataplane(
         INGRESS_MODULE, lambda family: render_part(family, rules_in_family(entries, family), *inside.in_family(family)),
-        warnings, corrects_sources=False)
+        warnings, corrects_sources=False, unseen_nodes=options.early_sources)
 
 
 def _end_intruders(context: RunContext, result: RunResult) -> RunResult:
@@ -91,6 +93,7 @@ def _detect(options: IngressOptions, context: RunContext, earlier: EarlierRuns,
     warnings: list[str] = []
     name, is_node, objects = find_own_node(node_name_of(options.node_name or context.node.hostname()), options,
                                            cluster_objects(options, objects, warnings), warnings, context.node)
+    options = _with_sources(options, context, earlier)
     detection = Detection(options.with_detected({"node_name": name}), {}, warnings, objects=objects, is_node=is_node)
     # The node agent reads no rules of other programs, and loads none of that code.
     from ..inside.detect import SourceEntry, with_inside
@@ -106,8 +109,20 @@ def _detect(options: IngressOptions, context: RunContext, earlier: EarlierRuns,
     return detection
 
 
+def _with_sources(options: IngressOptions, context: RunContext, earlier: EarlierRuns) -> IngressOptions:
+    """Return the options with the source addresses of pods.
+
+    A check does not see those that a run has let in before its write. So the write has the plan that was judged.
+    """
+    kept, is_check = PodSources.from_kept(earlier.params), context.options.check_mode
+    request = None if context.repeats_last_run else (options.run_addresses or {}).get("sources")
+    sources = kept.after_run(request or {}, is_check)
+    early = set(kept.held).intersection(sources.listed) if is_check else ()
+    return replace(options, sources=sources, early_sources=sorted(early))
+
+
 def _kept(options: IngressOptions, _plan: DataplanePlan) -> dict[str, Any]:
-    return options.inside.to_kept() if options.inside else {}
+    return {**options.inside.to_kept(), **options.sources.to_kept()} if options.inside else {}
 
 
 INGRESS_FILTER = ModuleDefinition(INGRESS_MODULE, IngressOptions, (), _build, lambda family: DesiredState(family, {}),

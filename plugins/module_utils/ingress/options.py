@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ..cluster.inside import FoundInside
+from ..cluster.pod_sources import PodSources
 from ..option_table import option
 from ..reconcile.states import ModuleOptions
 
@@ -31,7 +32,10 @@ class IngressOptions(ModuleOptions):
     run_addresses: Mapping[str, Any] | None = option("dict")
     #: None without entries.
     inside: FoundInside | None = None
+    sources: PodSources = PodSources()
+    #: The sources that the rules have only because a run holds them for its write.
+    early_sources: Sequence[str] = ()
 
     def with_kept(self, kept: Mapping[str, Any]) -> IngressOptions:
         """Return a copy with what the last run has found to be inside the cluster."""
-        return replace(self, inside=FoundInside.from_kept(kept))
+        return replace(self, inside=FoundInside.from_kept(kept), sources=PodSources.from_kept(kept))

@@ -37,7 +37,7 @@ from ..reconcile.owner import is_followed_node
 from ..state_dir import StateDir
 from .host_addresses import shown_addresses
 from .links import HostShown
-from .networks import NodeNetworks, PodEvidence, covers, local_pods
+from .networks import POOLS, NodeNetworks, PodEvidence, covers, local_pods
 from .other_nodes import OtherNodes
 
 _NODE, _POOL = "Node", "IPPool"
@@ -57,6 +57,8 @@ class SourceEntry(NamedTuple):
     needs_network: bool = True
     #: True for the entries of ``ingress_filter``. They choose no source, but keep out the pods that are unknown.
     is_filter: bool = False
+    #: The key ``from``, if it is a network.
+    network: str = ""
 
 
 def shown_by_host(node: NodeState) -> HostShown:
@@ -117,7 +119,8 @@ class _Search:
         self._is_filter, self._exported = entries[0].is_filter, addresses_by_node(self._objects)
         hosts = {} if has_nodes and not self._is_filter else self._hosts()
         nodes = ClusterAddresses.of(self._objects).joined(hosts.values()).nodes
-        evidence = PodEvidence(self._objects, self._given, nodes, self._of_run.get("pods", ()))
+        evidence = PodEvidence(self._objects, self._given, nodes, self._of_run.get("pods", ()),
+                               [entry.network for entry in entries if entry.network])
         self._by_family = {family: NodeNetworks(self._node, family, evidence) for family in self._families}
         networks = self._networks()
         own = ClusterAddresses.of(self._objects, self._given, FoundInside(networks)).pods
@@ -127,7 +130,9 @@ class _Search:
         self.unknown_nodes = ""
         if self._is_filter and "unread" in self._of_run:
             hosts = self._with_other_nodes(hosts, own)
-        self.found = FoundInside(networks, hosts, [*kinds, _NODE] if has_nodes else kinds)
+        whole = ClusterAddresses(own).joined(hosts.values()).pods
+        self.found = FoundInside(networks, hosts, [*kinds, _NODE] if has_nodes else kinds, subnets=sorted(
+            subnet for of_family in self._by_family.values() for subnet in of_family.subnets_in(whole)))
 
     def _networks(self) -> dict[str, list[str]]:
         networks: dict[str, list[str]] = {}
@@ -135,7 +140,8 @@ class _Search:
             for source, texts in of_family.by_source(self._kept.networks if self._kept else {}).items():
                 if texts:
                     networks.setdefault(source, []).extend(texts)
-        return networks
+        # Healing adds pools, and a run must not store them in another order.
+        return {source: sorted(texts) if source == POOLS else texts for source, texts in networks.items()}
 
     def _hosts(self) -> dict[str, ClusterAddresses]:
         """Return the hosts of the play. One that this run has not read stays as it was."""
@@ -215,7 +221,7 @@ class _Search:
         """Return a warning if the pods of a new node would count as outside."""
         if _NODE in self.found.kinds and is_followed_node(StateDir(self._options.state_dir)):
             return []
-        own = ClusterAddresses.of(self._objects, self._given, self.found._replace(hosts={}))
+        own = ClusterAddresses.of(self._objects, self._given, self.found._replace(hosts={}, subnets=()))
         # A filter needs a run for each new node anyway.
         for entry in (entry for entry in entries if not entry.is_filter):
             for family in entry.families:

@@ -79,9 +79,14 @@ def read_shown(node: NodeState, family: str) -> ShownNetworks:
         return [text for rule, table in rules for pattern in patterns if (match := re.search(pattern, rule))
                 for text in _values(match[1], table)]
 
-    parts = (_pools(node, family, _ALL_POOLS), _pools(node, family, _MASQUERADED_POOLS), _of_proxy(node, family, saves),
-             matching(_OF_CLUSTER), [*matching(_OF_NODE), *_members(node, _POD_SETS)], matching(_EXEMPTIONS))
-    return ShownNetworks(*(_networks(texts, family) for texts in parts))
+    parts = (_of_proxy(node, family, saves), matching(_OF_CLUSTER), [*matching(_OF_NODE), *_members(node, _POD_SETS)],
+             matching(_EXEMPTIONS))
+    return ShownNetworks(*read_pools(node, family)[:2], *(_networks(texts, family) for texts in parts))
+
+
+def read_pools(node: NodeState, family: str) -> ShownNetworks:
+    """Return only the pools of Felix. This reads no rules of iptables."""
+    return ShownNetworks(*(_networks(_pools(node, family, ids), family) for ids in (_ALL_POOLS, _MASQUERADED_POOLS)))
 
 
 def _networks(texts: Iterable[str], family: str) -> list[str]:

@@ -83,7 +83,7 @@ def _with_losses_by_host(old: Content) -> Content:
 #: ``is_named`` can have a UID.
 #: Version 13 adds the module ``ingress_filter``. An older agent would leave its ports open.
 #: Version 14 adds the markers ``contents``, and ``role_note``. An older file gets them when it is stored again.
-#: An ingress entry can have ``name``.
+#: An ingress entry can have ``name``. ``kept`` can have ``sources``, and ``subnets`` in ``inside``.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied,
     lambda old: {**old, "generation": 0}, dict, dict, lambda old: _with_open_guess(_without_strict(old)), dict,

@@ -156,6 +156,14 @@ class CommandState:
     #: The fields of ``Offer`` in ``kube_proxy/detect/other_nodes.py``, and the hosts that should make one.
     offers = SharedTable[Mapping[str, Any]]()
     wanted_offers = SharedHosts()
+    #: The fields of ``HostSources``, and by host and module the addresses that the user's own tasks give to pods.
+    host_sources = SharedTable[Sequence[Any]]()
+    task_sources = SharedTable[Sequence[str]]()
+    #: By use of a role: the fields of ``FleetSources``. By use and step: the addresses of that step.
+    fleet_sources = SharedTable[Sequence[Any]]()
+    source_steps = SharedTable[Sequence[str]]()
+    #: The name of the last use of a role in which a host has changed the source addresses of pods.
+    moving_sources = SharedValue[str]()
     #: The fields of a ``Witness``.
     witnesses = SharedTable[Sequence[Any]]()
 

@@ -15,6 +15,10 @@
   register: fleet_verdict
   run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
 
+- name: Let new source addresses of pods in
+  ansible.builtin.import_tasks: >-
+    {{ lookup('metal.nodenet._conductor', 'source_tasks', 'hold') or '../../../playbooks/tasks/no_tasks.yml' }}
+
 # Hosts with the same item share one include.
 - name: Write the canary
   ansible.builtin.include_tasks: batch.yml
@@ -57,3 +61,7 @@
       left_out: "{{ fleet_verdict.left_out }}"
   run_once: >-  # noqa: run-once[task]
     {{ fleet_look.is_in_step and fleet_verdict.get('end') != 'refuse' and not fleet_verdict.get('left_out') }}
+
+- name: Keep old source addresses of pods out
+  ansible.builtin.import_tasks: >-
+    {{ lookup('metal.nodenet._conductor', 'source_tasks', 'release') or '../../../playbooks/tasks/no_tasks.yml' }}

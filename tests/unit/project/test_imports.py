@@ -23,7 +23,7 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
         "trace/evaluate/rule_set", "agent/session", "review/outlook", "agent/commit_confirm/rollback",
         "agent/taken_over", "agent/role_entries", "detectors/lockout", "commands/trials", "agent/pod_entries",
         "felix/iptables/jump_places", "agent/healing/places", "review/service_writer",
-        "agent/healing/confirmed", "agent/healing/filter_commands",
+        "agent/healing/confirmed", "agent/healing/pools", "agent/held_sources", "agent/healing/filter_commands",
         "agent/healing/confirmed_places", "commands/node_audit", "audit/comparison",
         "agent/commit_confirm/self_check", "agent/commit_confirm/trial_phase", "reconcile/iptables/route_localnet",
         "egress/module", "felix/floating_ips/module", "felix/floating_ips/entries", "agent/own_entries",

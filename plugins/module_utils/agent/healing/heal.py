@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.programs import FELIX_PROGRAMS, running_programs
 from ...reconcile.flow_cleanup import finish_cleanup, is_interrupted, recorded_selectors
 from ...reconcile.iptables import route_localnet
 from ...runtime_files import is_running, read_runtime_file, write_runtime_file
@@ -20,7 +21,13 @@ from .. import last_applied
 from ..commit_confirm import guard
 from ..last_applied import Configuration
 from ..lock import LockedError, locked
-from ..pod_entries import announces_addresses, is_outdated, pod_configurations, with_present_markers
+from ..pod_entries import (
+    announces_addresses,
+    configurations_with_inside,
+    is_outdated,
+    pod_configurations,
+    with_present_markers,
+)
 from .confirmed import Failures, confirmed_configurations
 from .markers import UNFINISHED_RESTORE, MarkerCheck, own_table_faults
 from .places import misplaced_modules
@@ -52,6 +59,8 @@ def heal(state_dir: StateDir, log: Log) -> bool:
         results.append(_restore_damage(state_dir, log, failures))
     with failures.logged():
         results.append(_follow_pods(state_dir, log))
+    with failures.logged():
+        results.append(_follow_pools(state_dir, log))
     return all([*results, _tell_neighbours(log), not failures])
 
 
@@ -87,6 +96,17 @@ def _follow_pods(state_dir: StateDir, log: Log) -> bool:
             return apply_to_present_pods(state_dir, outdated, log)
     except LockedError:
         return True
+
+
+def _follow_pools(state_dir: StateDir, log: Log) -> bool:
+    """A rollback must find the rules that its run has written, so this waits for the end of a guard."""
+    if not state_dir.exists() or guard.is_unfinished(state_dir):
+        return True
+    if not (configurations_with_inside(state_dir) and running_programs(FELIX_PROGRAMS)):
+        return True
+    from .pools import follow_pools
+
+    return follow_pools(state_dir, log)
 
 
 def _restore_damage(state_dir: StateDir, log: Log, failures: Failures) -> bool:

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
+from ...cluster.calico_selector import selects
 from ...cluster.kinds import kinds_read
-from ...felix.detect.selector import selects
 from ...netfilter.kernel.routes import BIRD_PROTOCOL, FELIX_PROTOCOL
 from ...trace.model.ranges import intersect
 from ..family_view import FamilyView

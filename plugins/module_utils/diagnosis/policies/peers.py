@@ -15,9 +15,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple
 
+from ...cluster.calico_selector import selects
 from ...cluster.lenient import mappings_among
 from ...cluster.workloads import NETWORK_POLICY, Policy
-from ...felix.detect.selector import selects
 
 _NAMESPACE, _ORCHESTRATOR = "projectcalico.org/namespace", "projectcalico.org/orchestrator"
 #: Calico gives each pod the labels of its namespace with this prefix.

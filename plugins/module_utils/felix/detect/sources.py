@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...cluster.calico_fields import check_calico_api
+from ...cluster.calico_selector import selects
 from ...cluster.fields import FieldReader, KubernetesObject
 from ...messages import short_repr
 from ...netfilter.kernel.programs import FELIX_PROGRAMS, OtherProgram
@@ -18,7 +19,6 @@ from ...node_state.part import Part
 from ...node_state.state import NodeState
 from ...reconcile.origin import Origin
 from ..options import PARAMETERS
-from .selector import selects
 
 _VARIABLE = "felix_"
 _CONFIG_FILE = "etc/calico/felix.cfg"

@@ -80,6 +80,15 @@ def without_filter(table: NftTable) -> NftTable:
     return with_part(table, INGRESS_MODULE, None) or EMPTY_TABLE if part_of(table, INGRESS_MODULE) else table
 
 
+def with_filter_nodes(table: NftTable, added: Iterable[str], removed: Collection[str] = ()) -> NftTable:
+    """Return a table whose filter lets in other single addresses. One without that set stays as it is."""
+    if (nodes := table.sets.get(INGRESS_NODES)) is None:
+        return table
+    elements = {text: rest for text, rest in {**dict.fromkeys(added, ""), **nodes.elements}.items()
+                if text not in removed}
+    return table._replace(sets={**table.sets, INGRESS_NODES: nodes._replace(elements=elements)})
+
+
 def announced_drops(table: NftTable | None) -> dict[str, NftChain]:
     """Return the chains that drop the packets to announced addresses."""
     chains = (table or EMPTY_TABLE).chains

@@ -10,6 +10,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from ipaddress import ip_address, ip_network, summarize_address_range
+from typing import Any
 
 _COMMENT = re.compile(r' ?comment "[^"]*"')
 _ADDRESSES = re.compile(r"(?<=(?:saddr|daddr) )(!= )?\{ ([0-9a-f.:/, -]+) \}")
@@ -145,6 +146,21 @@ def _bounds(texts: tuple[str, ...]) -> list[int]:
 def networks_in(texts: Iterable[str]) -> list[str]:
     """Return the addresses, networks and ranges of a match as networks."""
     return [network for text in texts for network in _networks(text)]
+
+
+def networks_without(networks: Iterable[str], others: Iterable[str]) -> list[str]:
+    """Return the parts of some networks that lie outside other networks or addresses, sorted as text."""
+    rest = set(networks)
+    for other in others:
+        first, last = _range(other)
+        for network in [text for text in rest if (":" in text) == (":" in other)]:
+            start, end = _range(network)
+            if start <= last and first <= end:
+                rest.remove(network)
+                if start < first or last < end:
+                    whole: Any = ip_network(network)
+                    rest.update(map(str, whole.address_exclude(ip_network(other))))
+    return sorted(rest)
 
 
 @lru_cache(_REMEMBERED)

@@ -28,6 +28,7 @@ from ...netfilter.nftables.own_table import (
     TABLE,
     announced_in,
     part_of,
+    with_filter_nodes,
     with_part,
 )
 from ...netfilter.nftables.plan import TablePlan
@@ -82,6 +83,8 @@ class OwnTableDataplane:
     replaces: Dataplane | None = None
     #: Whether the UDP flows that get another source are deleted.
     corrects_sources: bool = True
+    #: In a check of ``ingress_filter``: the addresses that count as missing in its set of nodes.
+    unseen_nodes: Collection[str] = ()
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""
@@ -119,6 +122,8 @@ class OwnTableDataplane:
             for family, part in parts.items():
                 # To list a table shows before any write that nft is missing.
                 current = node.table(family, TABLE) if part else node.own_table(family)
+                if current and self.unseen_nodes:
+                    current = with_filter_nodes(current, (), self.unseen_nodes)
                 states.append(TableState(_PartTool(nft, family, self.module, node.generation()), current,
                                          with_part(current, self.module, part)))
         return OwnTablePlan(self.module, states, self._whole_table(), context, self.address_names)

@@ -63,6 +63,8 @@ class HostRecord:
     noted_runs: list[dict[str, Any]] = field(default_factory=list)
     #: The result of ``read_used_names`` in that look.
     used_names: dict[str, list[str]] = field(default_factory=dict)
+    #: The result of ``read_sources`` in that look; None if the host has no rules to write.
+    sources: dict[str, Any] | None = None
     #: The newer Python that the modules have needed; empty if Ansible's has worked.
     python: str = ""
     #: Whether a module has failed because the node shows that its cluster file is partial or old.

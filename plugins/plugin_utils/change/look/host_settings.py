@@ -81,6 +81,8 @@ class HostSettings(NamedTuple):
     asks_for_stored: bool = False
     #: The modules that do not run, although no variable switches them off.
     without_input: Sequence[str] = ()
+    #: For a host with ingress entries: the request for ``PodSources.after_run``.
+    sources: Mapping[str, Any] | None = None
 
     @property
     def modules(self) -> list[str]:

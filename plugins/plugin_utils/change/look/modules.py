@@ -23,11 +23,13 @@ from ....module_utils.expectations.results import (
 )
 from ....module_utils.felix.ip_pools import read_pools
 from ....module_utils.harms.harm import Harm, harms_in
+from ....module_utils.netfilter.nftables.own_table import INGRESS_MODULE
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS, FoundCauses
 from ....module_utils.reconcile.result import CAUSES, OFFER, edits_in
 from ....module_utils.runs.module_exit import WRONG_CLUSTER
 from ...common.command_state import STATE
 from ...common.node.exported_pods import pool_networks_in
+from ...common.node.run_addresses import OPTION
 from ...common.report.results import OUTLOOK, error_of
 from ...common.runtime.private_names import task_of
 from ...common.variables.settings import KUBE_PROXY, Options
@@ -93,6 +95,7 @@ class NodeModules:
         results, fields = self.steps.execute(
             steps, settings.clusters, is_check, None if has_saves else self._outlook_request, noted_runs=request,
             selection=self._selection_request(is_first, has_saves), **for_real_run,
+            sources=self._sources_request(has_saves),
             plain_names=self._names_request(has_saves), hosts=self._hosts_request(is_first, has_saves))
         self.hosts = self.hosts or plain(fields["hosts"])
         record.used_names = plain(fields["used_names"])
@@ -100,7 +103,7 @@ class NodeModules:
         record.seconds, record.python = time.monotonic() - start, self.steps.python
         record.outlook, record.other_guard = plain(fields["outlook"]), plain(fields["other_guard"])
         record.effect_warnings, record.built_in = plain(fields["effect_warnings"]), plain(fields["built_in"])
-        record.untried = plain(fields["untried"])
+        record.untried, record.sources = plain(fields["untried"]), plain(fields["sources"])
         if fields.get("machine") and not (has_saves or settings.is_removal):
             STATE.machine_identities.set(self.host, str(fields["machine"]))
         record.work = [step for step, known in results.items()
@@ -120,6 +123,11 @@ class NodeModules:
     def _hosts_request(self, is_first: bool, has_saves: bool) -> dict[str, Any] | None:
         """Return what the node needs to answer with :attr:`hosts`. The filters of other hosts may need it."""
         is_needed = is_first and self.settings.export and not (has_saves or self.settings.is_removal)
+        return {"state_dir": self.settings.state_dir} if is_needed else None
+
+    def _sources_request(self, has_saves: bool) -> dict[str, Any] | None:
+        """Return the argument of ``read_sources``."""
+        is_needed = self.settings.modules and not (has_saves or self.settings.is_removal)
         return {"state_dir": self.settings.state_dir} if is_needed else None
 
     def _names_request(self, has_saves: bool) -> dict[str, Any] | None:
@@ -160,6 +168,9 @@ class NodeModules:
     def _for_look(self, step: str) -> Options:
         values, variables = self.settings.steps[step]
         demands: dict[str, Any] = {}
+        if step == INGRESS_MODULE and self.settings.sources:
+            # The write needs them, too.
+            values[OPTION] = {**values.get(OPTION, {}), "sources": dict(self.settings.sources)}
         if step == KUBE_PROXY:
             demands.update(other_nodes=values.get("other_nodes", {}), pod_pools=self._listed_pools())
         if step == KUBE_PROXY and self.settings.window.separates_endpoints:

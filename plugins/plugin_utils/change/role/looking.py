@@ -63,6 +63,7 @@ from .play_nodes import HostsOfLook, closed_beyond_limit
 from .playbook_uses import later_hosts, serial_batches
 from .protections import check_strategy, free_strategy
 from .request import RoleRequest
+from .source_moves import note_sources, with_sources
 from .summary import finish_earlier_uses
 from .uses import joined_record
 
@@ -156,7 +157,7 @@ class HostLook:
 
     def _look_with_settings(self, steps: HostSteps) -> dict[str, Any]:
         record = self.record
-        settings = record.settings = self._entry.settings()
+        settings = record.settings = with_sources(self._task, self._variables, self._entry.settings(), record.review)
         if self._entry.is_left_out:
             return self._leave_out(settings)
         if not settings.steps:
@@ -213,7 +214,7 @@ class HostLook:
         self._enter_own_guards(settings)
         if not self._request.is_first_play:
             note_left_out(modules)
-        if has_left_out():
+        if note_sources(modules, self._variables) or has_left_out():
             with ReviewStore.locked() as store:
                 store.looks_of(record.review).needs_verdict = True
         self._add_to_review(modules)

@@ -21,6 +21,7 @@ from ..records.store import ReviewStore
 from ..write.running_batch import running_batch
 from ..write.trials.steps import choose_senders
 from .rollout import lacks_canary
+from .source_moves import shares, tasks_file
 
 _Variables = Mapping[str, Any]
 _TITLES = {BatchStep.CONFIRM: "Confirm a node whose floating IP has moved to another one", BatchStep.UNDO: "Roll back",
@@ -96,5 +97,6 @@ def _title(_variables: _Variables) -> str:
 
 
 QUESTIONS: Mapping[str, Callable[..., Any]] = {
+    "source_tasks": lambda _variables, action: tasks_file(action), "source_shares": shares,
     "after_look": _after_look, "has_unjoined": _has_unjoined, "batches": _batches, "lacks_canary": _lacks_canary,
     "senders": _senders, "probing": _probing, "unfinished": _unfinished, "title": _title, "is_outdated": _is_outdated}

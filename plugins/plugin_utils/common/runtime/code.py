@@ -17,7 +17,7 @@ OUR_MODULES = "metal.nodenet."
 _RUN_CODE, _ASK_RESIDENT = OUR_MODULES + "_run_code", OUR_MODULES + "_ask_resident"
 #: The commands of roles and playbooks. They are in ``module_utils/commands``, because no task can use them.
 _COMMANDS = {"steps": "steps", "outlook": "plan_commands", "preview": "plan_commands", "trials": "trials",
-             "identity": "identity", "offer": "plan_commands", "inside": "plan_commands"}
+             "identity": "identity", "offer": "plan_commands", "inside": "plan_commands", "sources": "plan_commands"}
 #: These only read a node, and leave nothing on it.
 _DIAGNOSES = ("node_audit", "connection_probe", "packet_trace", "nftables_readiness", "preview", "identity", "offer")
 #: With ``state: absent``, these remove the collection's files from a node.

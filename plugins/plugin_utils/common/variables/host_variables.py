@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from weakref import WeakKeyDictionary
 
 from .settings import Variables
@@ -19,16 +19,16 @@ _KNOWN: WeakKeyDictionary[Variables, dict[str, Variables]] = WeakKeyDictionary()
 def variables_by_host(variables: Variables) -> Iterator[tuple[str, Variables]]:
     """Yield each host with its variables, including those that the play sets. The first call is slow."""
     if variables not in _KNOWN:
-        _KNOWN[variables] = _by_host(variables)
+        _KNOWN[variables] = variables_of_hosts(variables, variables.get("ansible_play_hosts_all"))
     yield from _KNOWN[variables].items()
 
 
-def _by_host(variables: Variables) -> dict[str, Variables]:
+def variables_of_hosts(variables: Variables, hosts: Iterable[str]) -> dict[str, Variables]:
+    """Return the variables that some hosts have in the play of a task. Raises ``AnsibleError``."""
     hostvars = variables.raw["hostvars"]
     own = hostvars.raw_get(variables.raw["inventory_hostname"])
     # Only our variables are compared, because that can decrypt a value.
     of_play = {name: value for name, value in variables.raw.items()
                if name not in own or (str(name).startswith(PREFIXES) and value is not own[name]
                                       and value != own[name])}
-    return {host: variables.of_values({**hostvars.raw_get(host), **of_play})
-            for host in variables.get("ansible_play_hosts_all")}
+    return {host: variables.of_values({**hostvars.raw_get(host), **of_play}) for host in hosts}

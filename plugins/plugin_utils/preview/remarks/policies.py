@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ....module_utils.cluster.calico_selector import selects
 from ....module_utils.cluster.label_selector import NAMESPACE_LABEL, matches_labels, terms_of
 from ....module_utils.cluster.lenient import mapping_in, mappings_among, value_at
-from ....module_utils.felix.detect.selector import selects
 from ....module_utils.messages import first_names, one_line
 from ...change.judge.remarks import Remark, unknown_remark
 from ...common.cluster.object_key import ObjectKey

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.selector import selects
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_selector import selects
 
 LABELS = {"zone": "eu-1", "example.com/gpu": "", "in": "x"}
 
