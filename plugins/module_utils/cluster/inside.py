@@ -95,7 +95,7 @@ class FoundInside(NamedTuple):
                                             [parse_address(text).text for text in nodes])
                      for name, (pods, nodes) in fields["hosts"].items()}
             return cls(networks, hosts, list(fields["kinds"]),
-                       subnets=[parse_network(text).text for text in fields.get("subnets", ())])
+                       subnets=tuple(parse_network(text).text for text in fields.get("subnets", ())))
         except (LookupError, TypeError, AttributeError, ValueError) as error:
             raise ValueError(f"the last-applied configuration is damaged: kept.{KEPT_INSIDE}: {error!r}") from None
 

@@ -132,6 +132,33 @@ def test_a_pool_that_is_disabled_or_not_masqueraded_needs_pods():
     assert networks_of(ShownNode(), objects=disabled, pods=()) == []
 
 
+@pytest.mark.parametrize(("spec", "has_nodes", "is_inside"), [
+    ({"nodeSelector": "!all()"}, False, False), ({"nodeSelector": "rack == 'b'"}, False, True),
+    ({"nodeSelector": "rack == 'b'"}, True, False), ({"nodeSelector": "rack == 'a'"}, True, True),
+    ({"nodeSelector": "rack =="}, True, True), ({"allowedUses": ["Tunnel"]}, True, False)])
+def test_a_pool_that_gives_no_addresses_needs_pods(spec, has_nodes, is_inside):
+    objects = [pool(ALL, **spec), *([{"kind": "Node", "metadata": {"labels": {"rack": "a"}}}] if has_nodes else ())]
+    assert networks_of(felix([ALL], []), objects=objects, pods=()) == ([ALL] if is_inside else [])
+    assert networks_of(felix([ALL], []), objects=objects) == [ALL]
+
+
+def test_the_subnets_of_nodes_have_no_pods_except_in_routed_blocks():
+    block = Route(254, "10.0.0.64/26", "unicast", interfaces=["eth0"], gateway="10.0.0.12", protocol=12)
+    objects = [pool("10.0.0.0/16"), {
+        "kind": "Node", "spec": {"podCIDR": "10.0.0.0/24"},
+        "metadata": {"annotations": {"projectcalico.org/IPv4Address": "10.0.5.13/24"}}}]
+    networks = NodeNetworks(ShownNode(routes=[block]), "ipv4", PodEvidence(objects))
+    found = FoundInside.from_kept(FoundInside(subnets=networks.subnets_in(["10.0.0.0/16"])).to_kept())
+    inside = ClusterAddresses.of(objects, ["10.0.0.0/8"], found)
+    assert list(filter(inside.has_pod, ["10.0.0.50", "10.0.0.70", "10.0.1.1", "10.0.5.50"])) == ["10.0.0.70", "10.0.1.1"]
+
+
+@pytest.mark.parametrize(("sender", "expected"), [(ALL, [ALL]), ("10.0.0.0/8", []), (POD + "/32", []), (PARTNER, [])])
+def test_an_egress_entry_shows_the_network_around_those_of_single_nodes(sender, expected):
+    evidence = PodEvidence([{"kind": "Node", "spec": {"podCIDR": OWN}}], senders=[sender])
+    assert NodeNetworks(ShownNode(), "ipv4", evidence).by_source({})["entries"] == expected
+
+
 def test_endpoints_show_that_a_disabled_pool_has_pods_unless_they_are_nodes():
     objects = [pool(ALL, disabled=True), pool("10.0.0.0/24", disabled=True), pool(PARTNER, disabled=True),
                {"kind": "Node", "status": {"addresses": [{"address": "10.0.0.11"}]}},

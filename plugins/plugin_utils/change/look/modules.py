@@ -170,7 +170,7 @@ class NodeModules:
         demands: dict[str, Any] = {}
         if step == INGRESS_MODULE and self.settings.sources:
             # The write needs them, too.
-            values[OPTION] = {**values.get(OPTION, {}), "sources": dict(self.settings.sources)}
+            values[OPTION] = {**values.get(OPTION, {}), "sources": self.settings.sources}
         if step == KUBE_PROXY:
             demands.update(other_nodes=values.get("other_nodes", {}), pod_pools=self._listed_pools())
         if step == KUBE_PROXY and self.settings.window.separates_endpoints:

@@ -203,7 +203,8 @@ def _hold_in_writes(move: _Move) -> None:
     held = move.held
     for record in map(HostRecord.read, move.batch if held else ()):
         if record.settings and record.settings.sources and not record.error:
-            record.settings.steps[INGRESS_MODULE].values[OPTION][_SOURCES]["held"] = held
+            record.settings = record.settings._replace(sources={**record.settings.sources, "held": held})
+            record.settings.steps[INGRESS_MODULE].values[OPTION][_SOURCES] = record.settings.sources
             record.save()
 
 

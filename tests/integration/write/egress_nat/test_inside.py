@@ -9,6 +9,7 @@ import socket
 from contextlib import ExitStack
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.inside import ClusterAddresses
 from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_audit as command
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.own_table import inner_addresses
@@ -122,8 +123,26 @@ def test_the_pools_of_felix_count_and_the_audit_may_have_more_objects_than_the_w
 
 
 @pytest.mark.slow
+def test_healing_follows_a_new_pool_of_felix_once_it_has_pods(host, tmp_path):
+    later, agent = "192.0.0.0/16", Agent(host, tmp_path)
+    host.exec("ipset", "restore", text=f"create cali40masq-ipam-pools hash:net\nadd cali40masq-ipam-pools {ALL}\n")
+    runs = Runs(host, tmp_path)
+    with running("calico-felix", host, tmp_path):
+        runs.write([node_object(1), node_object(2)])
+        host.exec("ipset", "add", "cali40masq-ipam-pools", later)
+        agent.ok("heal")
+        assert inside_of(host)[0] == [ALL]
+        host.ip("route", "add", "192.0.9.0/26", "via", "192.0.2.12")
+        agent.ok("heal")
+        inside = ClusterAddresses(inside_of(host)[0])
+        assert inside.has_pod("192.0.9.1") and not inside.has_pod("192.0.2.50")
+        assert not runs.write([node_object(1), node_object(2)])["changed"]
+
+
+@pytest.mark.slow
 def test_a_run_warns_if_it_knows_only_the_networks_of_the_present_nodes(host, tmp_path):
     runs = Runs(host, tmp_path)
+    runs.options["entries"] = [{"from": "10.244.1.0/25", "address": "keep"}]
     assert "Set pod_networks" in str(runs.write([node_object(1)])["warnings"])
     assert not runs.write([node_object(1)], pod_networks=[ALL]).get("warnings")
     assert not runs.write([node_object(1)], entries=[{**ENTRIES[0], "to": [PARTNER]}]).get("warnings")

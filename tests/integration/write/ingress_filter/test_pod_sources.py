@@ -28,7 +28,7 @@ class Site:
                  "address": "192.0.2.{{ tens }}{{ inventory_hostname[-1] }}"}])
 
     def connect(self, execution):
-        for own, other in ((1, 2), (2, 1)):
+        for own, other in () if self.dropped else ((1, 2), (2, 1)):
             with self.network.nodes[other].listen("0.0.0.0", PORT):
                 try:
                     self.network.pod(f"shop/app-{own}").connect(f"192.0.2.1{other}", PORT).close()
@@ -37,7 +37,7 @@ class Site:
 
     def run(self, tens, *options, playbook="site.yml", **variables):
         run = self.fleet.run(playbook, *options, after=self.connect, tens=tens, **variables)
-        assert not self.dropped
+        assert not self.dropped, run.text
         return run
 
     def admitted(self):
@@ -56,9 +56,10 @@ def site(tmp_path):
 
 def test_two_nodes_get_new_addresses_and_their_old_ones_back(site):
     entries = [{"ports": [PORT, 9100], "allow": []}]
-    site.run(5, "--check", node_ingress=entries).ok()
+    plan = str(site.fleet.folder / "plan")
+    site.run(5, "--check", node_ingress=entries, nodenet_dir=plan).ok()
     assert site.admitted() == [FIRST, FIRST]
-    run = site.run(5, node_ingress=entries, nodenet_plan=str(site.fleet.folder / "nodenet")).ok()
+    run = site.run(5, node_ingress=entries, nodenet_plan=f"{plan}/review.json").ok()
     assert run.batches == [["node1"], ["node2"]] and site.admitted() == [SECOND, SECOND]
     site.run(5, playbook="metal.nodenet.rollback").ok()
     assert all(FIRST <= addresses for addresses in site.admitted())
