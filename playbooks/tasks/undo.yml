@@ -8,6 +8,12 @@
     step: select_run
   run_once: true  # noqa: run-once[task]
   register: fleet_selection
+- name: Let the earlier source addresses of pods in
+  metal.nodenet._change_step:
+    step: hold_for_undo
+    arguments: {addresses: "{{ fleet_selection.sources }}"}
+  when: fleet_selection.sources | length > 0
+  run_once: "{{ not fleet_selection.sources | default([]) }}"  # noqa: run-once[task]
 - name: Roll back
   metal.nodenet._change_step:
     step: undo_run

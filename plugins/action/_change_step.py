@@ -70,6 +70,7 @@ class ActionModule(Step):
             "note_failure": self._note_failure, "end_batch": lambda: end_batch(self.host, self._task),
             "read_runs": lambda: Undo(self, self.variables).read_runs(),
             "select_run": lambda: Undo(self, self.variables).select(),
+            "hold_for_undo": lambda addresses: Undo(self, self.variables).hold_sources(addresses),
             "undo_run": lambda: Undo(self, self.variables).write(),
             "try_undone": lambda: Undo(self, self.variables).try_connections(),
             "end_undo": lambda: Undo(self, self.variables).end()}

@@ -24,7 +24,10 @@ from ..reconcile.context import RunContext
 from ..reconcile.own_table.dataplane import OwnTableDataplane
 from ..reconcile.states import RunOptions
 from ..state_dir import StateDir
+from .commit_confirm import runs
 from .commit_confirm.guard import configuration_in_force
+from .commit_confirm.history import History
+from .commit_confirm.snapshot import read_snapshot
 from .installed_agent import OutdatedAgentError, check_agent
 from .last_applied import Configuration
 from .lock import keep_only, locked
@@ -32,17 +35,34 @@ from .opened_filter import is_opened
 from .pod_entries import read_unstored, replace_in_force
 
 
-def read_sources(state_dir: str) -> dict[str, Any]:
-    """Return the sources that each module has given to pods, and those that the filter has; None without a filter."""
+def read_sources(state_dir: str, undone_run: str | None = None) -> dict[str, Any]:
+    """Return the sources that each module has given to pods, and those that the filter has; None without a filter.
+
+    With ``undone_run``, ``restored`` has the sources before that run, or before the last one if it is empty.
+    """
     used: dict[str, list[str]] = {}
-    admitted = None
+    admitted, restored = None, []
     # The modules report a damaged file.
     with suppress(NetfilterError, ValueError):
         directory = StateDir(state_dir)
         used = {module: sources_of(module, _in_force(directory, module).params or {}) for module in SOURCE_OPTIONS}
         if configuration := _filter(directory):
             admitted = sorted(set().union(*PodSources.from_kept(configuration.kept or {})))
-    return {"used": used, "admitted": admitted}
+        if undone_run is not None:
+            restored = _before_run(directory, undone_run)
+    return {"used": used, "admitted": admitted, "restored": restored}
+
+
+def _before_run(state_dir: StateDir, run_id: str) -> list[str]:
+    """The snapshot of a large node takes long to read, so it is read only for a run of the modules with sources."""
+    history = History(state_dir)
+    run = runs.newest(history.runs, run_id or "".join(history.undoable()[-1:]))
+    modules = SOURCE_OPTIONS.keys() & (run.modules if run else ())
+    if not (run and run.snapshot and modules):
+        return []
+    snapshot = read_snapshot(state_dir, (run.snapshot[0], run.snapshot[1]))
+    configurations = filter(None, map(snapshot.configuration_of, modules) if snapshot else ())
+    return sorted({address for old in configurations for address in sources_of(old.module, old.params or {})})
 
 
 def missing_sources(addresses: Collection[str]) -> list[str]:

@@ -5,8 +5,7 @@
     step: move_sources
     arguments: {action: ask, host: "{{ fleet_item }}"}
   loop: >-
-    {{ lookup('metal.nodenet._conductor', 'source_shares', fleet_look.review, 'ask').get(inventory_hostname, [])
-       if fleet_look.is_in_step else [] }}
+    {{ lookup('metal.nodenet._conductor', 'source_shares', fleet_look.review, 'ask').get(inventory_hostname, []) }}
   loop_control:
     loop_var: fleet_item
   delegate_to: "{{ omit if fleet_item | default(inventory_hostname) == inventory_hostname else fleet_item }}"
@@ -17,8 +16,7 @@
     step: move_sources
     arguments: {action: hold, host: "{{ fleet_item }}"}
   loop: >-
-    {{ lookup('metal.nodenet._conductor', 'source_shares', fleet_look.review, 'hold').get(inventory_hostname, [])
-       if fleet_look.is_in_step else [] }}
+    {{ lookup('metal.nodenet._conductor', 'source_shares', fleet_look.review, 'hold').get(inventory_hostname, []) }}
   loop_control:
     loop_var: fleet_item
   delegate_to: "{{ omit if fleet_item | default(inventory_hostname) == inventory_hostname else fleet_item }}"

@@ -15,13 +15,9 @@
   register: fleet_verdict
   run_once: "{{ fleet_look.is_in_step }}"  # noqa: run-once[task]
 
-- name: Let new source addresses of pods in
-  ansible.builtin.import_tasks: >-
-    {{ lookup('metal.nodenet._conductor', 'source_tasks', 'hold') or '../../../playbooks/tasks/no_tasks.yml' }}
-
-# Hosts with the same item share one include.
+# Hosts with the same item share one include. If source addresses of pods change, the first and the last are no batches.
 - name: Write the canary
-  ansible.builtin.include_tasks: batch.yml
+  ansible.builtin.include_tasks: "{{ fleet_batch.tasks | default('batch.yml') }}"
   loop: "{{ lookup('metal.nodenet._conductor', 'batches', fleet_look.review, true).get(inventory_hostname, []) }}"
   loop_control:
     loop_var: fleet_batch
@@ -42,7 +38,7 @@
   throttle: 1
   block:
     - name: Write the other batches
-      ansible.builtin.include_tasks: batch.yml
+      ansible.builtin.include_tasks: "{{ fleet_batch.tasks | default('batch.yml') }}"
       loop: "{{ lookup('metal.nodenet._conductor', 'batches', fleet_look.review, false).get(inventory_hostname, []) }}"
       loop_control:
         loop_var: fleet_batch
@@ -61,7 +57,3 @@
       left_out: "{{ fleet_verdict.left_out }}"
   run_once: >-  # noqa: run-once[task]
     {{ fleet_look.is_in_step and fleet_verdict.get('end') != 'refuse' and not fleet_verdict.get('left_out') }}
-
-- name: Keep old source addresses of pods out
-  ansible.builtin.import_tasks: >-
-    {{ lookup('metal.nodenet._conductor', 'source_tasks', 'release') or '../../../playbooks/tasks/no_tasks.yml' }}

@@ -150,7 +150,8 @@ def test_the_subnets_of_nodes_have_no_pods_except_in_routed_blocks():
     networks = NodeNetworks(ShownNode(routes=[block]), "ipv4", PodEvidence(objects))
     found = FoundInside.from_kept(FoundInside(subnets=networks.subnets_in(["10.0.0.0/16"])).to_kept())
     inside = ClusterAddresses.of(objects, ["10.0.0.0/8"], found)
-    assert list(filter(inside.has_pod, ["10.0.0.50", "10.0.0.70", "10.0.1.1", "10.0.5.50"])) == ["10.0.0.70", "10.0.1.1"]
+    assert all(map(inside.has_pod, ["10.0.0.70", "10.0.1.1"]))
+    assert not any(map(inside.has_pod, ["10.0.0.50", "10.0.5.50"]))
 
 
 @pytest.mark.parametrize(("sender", "expected"), [(ALL, [ALL]), ("10.0.0.0/8", []), (POD + "/32", []), (PARTNER, [])])

@@ -21,7 +21,7 @@ from ..records.store import ReviewStore
 from ..write.running_batch import running_batch
 from ..write.trials.steps import choose_senders
 from .rollout import lacks_canary
-from .source_moves import shares, tasks_file
+from .source_moves import shares, source_items
 
 _Variables = Mapping[str, Any]
 _TITLES = {BatchStep.CONFIRM: "Confirm a node whose floating IP has moved to another one", BatchStep.UNDO: "Roll back",
@@ -48,14 +48,18 @@ def _has_unjoined(_variables: _Variables, review: str) -> bool:
     return ReviewStore.read().looks_of(review).has_unjoined
 
 
-def _batches(_variables: _Variables, review: str, of_canary: bool) -> dict[str, list[dict[str, Any]]]:
+def _batches(variables: _Variables, review: str, of_canary: bool) -> dict[str, list[dict[str, Any]]]:
     """Return the batches whose tasks each host runs."""
     use = ReviewStore.read().use(review)
     by_host: dict[str, list[dict[str, Any]]] = {}
+    hosts: list[str] = []
     for batch in use.batches if use else ():
         if batch.is_canary == of_canary:
-            for host in (*batch.hosts, *batch.helpers):
+            for host in (hosts := [*batch.hosts, *batch.helpers]):
                 by_host.setdefault(host, []).append(batch._asdict())
+    for host, item in source_items(variables, review, of_canary, hosts).items():
+        items = by_host.setdefault(host, [])
+        items.insert(0 if of_canary else len(items), item)
     return by_host
 
 
@@ -97,6 +101,6 @@ def _title(_variables: _Variables) -> str:
 
 
 QUESTIONS: Mapping[str, Callable[..., Any]] = {
-    "source_tasks": lambda _variables, action: tasks_file(action), "source_shares": shares,
+    "source_shares": shares,
     "after_look": _after_look, "has_unjoined": _has_unjoined, "batches": _batches, "lacks_canary": _lacks_canary,
     "senders": _senders, "probing": _probing, "unfinished": _unfinished, "title": _title, "is_outdated": _is_outdated}

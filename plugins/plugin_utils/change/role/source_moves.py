@@ -10,6 +10,8 @@ these steps, but only if such an address changes:
 2. ``hold``: all other filters let them in, also those of later batches of ``serial``.
 3. The batches are written. Each filter still holds the addresses that the variables no longer have.
 4. ``release``: when all nodes are written, the filters drop these. After a failure, the next run does that.
+
+A rollback has only the step ``hold``. The next run releases the addresses of the run that was undone.
 """
 
 from __future__ import annotations
@@ -25,6 +27,7 @@ from ....module_utils.state_dir import DEFAULT_PATH
 from ...common.command_state import STATE
 from ...common.node.listed_sources import read_listed, sources_of_tasks
 from ...common.node.run_addresses import OPTION, chooses_sources
+from ...common.report.host_ranges import compact_hosts
 from ...common.report.results import error_of
 from ...common.run_store import once_per_run
 from ...common.runtime.delegation import as_delegate
@@ -37,6 +40,7 @@ from ...common.variables.settings import Variables
 from ..conductor.rounds import share_senders
 from ..journal.entries import JournalStep, current_entries
 from ..journal.permission import why_not
+from ..journal.result import batch_failures
 from ..look.clearance import note_refusal
 from ..look.host_record import HostRecord
 from ..look.host_settings import HostSettings
@@ -119,11 +123,26 @@ def _after_write(modules: NodeModules, module: str) -> list[str]:
     return sources_of(module, values)
 
 
-def tasks_file(action: str) -> str:
-    """Return the file with the tasks before or after the batches; an empty text if the running use has none."""
-    review = STATE.moving_sources.get()
-    is_running = review is not None and any(use.name == review for use in ReviewStore.read().uses[-1:])
-    return f"{action}_sources.yml" if is_running else ""
+def source_items(variables: Mapping[str, Any], review: str, is_first: bool,
+                 last_hosts: Sequence[str]) -> dict[str, dict[str, Any]]:
+    """Return by host the item that the loop over the batches has before the canary, or after the last batch.
+
+    ``last_hosts``: those that take part in the last batch. With other hosts, Ansible could run that item too early.
+    """
+    if STATE.moving_sources.get() != review or not variables["fleet_look"]["is_in_step"]:
+        return {}
+    action = HOLD if is_first else RELEASE
+    hosts = [str(host) for host in (not is_first and last_hosts) or variables["ansible_play_batch"]]
+    # A second canary includes these tasks again.
+    if _key(variables, review, action) in STATE.source_steps:
+        return {}
+    item = {"title": f"{action} the source addresses of pods", "tasks": f"{action}_sources.yml", "hosts": hosts}
+    return dict.fromkeys(hosts, item)
+
+
+def _key(variables: Mapping[str, Any], review: str, action: str) -> str:
+    """Name a step. With ``serial``, each batch of the play has its own."""
+    return f"{review} {action} {variables['ansible_play_batch'][0]}"
 
 
 class _Move:
@@ -136,7 +155,8 @@ class _Move:
         self._looked = {host: noted for host, noted in self._noted.items() if noted.review == review}
         self._has_containers = CONTAINER_GROUP in variables["groups"]
         use = ReviewStore.read().use(review)
-        self._is_check = bool(use and use.is_check)
+        self._review, self._is_check = review, bool(use and use.is_check)
+        self._has_batches = bool(use and use.batches)
 
     @property
     def beginning(self) -> list[str]:
@@ -178,25 +198,25 @@ class _Move:
         return admitted is not None and not set(addresses).issubset(admitted)
 
     def _is_written(self) -> bool:
-        """Hosts that are no Nodes have no look, and those of a later batch of ``serial`` have not begun."""
-        review = next(iter(self._looked.values())).review if self._looked else ""
-        records = map(HostRecord.read, self._all)
-        return len(self._remaining) == len(self._all) and all(
-            record.review == review and not record.error for record in records)
+        """The hosts of a later batch of ``serial`` have not begun this use."""
+        if self._has_batches or batch_failures(current_entries()) or len(self._remaining) < len(self._all):
+            return False
+        return all(record.review == self._review and not record.error for record in map(HostRecord.read, self._all))
 
 
 def shares(variables: Mapping[str, Any], review: str, action: str) -> dict[str, list[str]]:
     """Return the hosts for which the process of each host of the batch takes a step."""
-    turn = f"{review} {action} {variables['ansible_play_batch'][0]}"
+    key = _key(variables, review, action)
 
     def choose(_path: str) -> dict[str, list[str]]:
         move = _Move(variables, review)
-        STATE.source_steps.set(f"{review} {action}", move.ended if action == RELEASE else move.beginning)
+        STATE.source_steps.set(key, move.ended if action == RELEASE else move.beginning)
         if action == HOLD:
             _hold_in_writes(move)
-        return share_senders(move.targets(action), (), move.batch)
+        present = [str(host) for host in variables["fleet_batch"]["hosts"] if host in move.batch]
+        return share_senders(move.targets(action), (), present)
 
-    return once_per_run(f"shares of sources {turn}", (), choose)
+    return once_per_run(f"shares of sources {key}", (), choose)
 
 
 def _hold_in_writes(move: _Move) -> None:
@@ -215,7 +235,7 @@ def take_source_step(plugin: Any, variables: Variables, review: str, action: str
         own = variables.of_values({**variables.raw["ansible_delegated_vars"][host], "inventory_hostname": host})
     own, settings = own.with_defaults(), HostRecord.read(host).settings
     set_timeout(plugin, str(variables.raw["inventory_hostname"]), NodeTimeout.of(own, 0, has_guard=False))
-    request = {"action": action, "addresses": STATE.source_steps.get(f"{review} {action}"),
+    request = {"action": action, "addresses": STATE.source_steps.get(_key(variables.raw, review, action)),
                "state_dir": settings.state_dir if settings else str(own.read("node_state_dir") or DEFAULT_PATH)}
     with as_delegate(plugin, variables):
         result = HostSteps(plugin, variables.raw).command(_SOURCES, {_SOURCES: request})
@@ -236,3 +256,30 @@ def _refusal(task: Any, variables: Variables, message: str) -> dict[str, Any]:
     note_refusal(map(str, variables.raw["ansible_play_batch"]), message)
     hide_source(task)
     return {"failed": True, "msg": message}
+
+
+def note_undo(host: str, sources: Mapping[str, Any]) -> None:
+    """Note the result of ``read_sources`` in a rollback."""
+    used = sorted(set().union(*sources["used"].values()))
+    STATE.host_sources.set(host, HostSources("", used, sources["restored"], sources["admitted"]))
+
+
+def returning_sources(undoing: Collection[str], left_out: Collection[str]) -> list[str]:
+    """Return the addresses that some hosts give back to pods, if a filter lacks any. ``left_out``: by ``--limit``."""
+    noted = _noted()
+    addresses = {address for host in undoing for address in set(noted[host].after).difference(noted[host].before)}
+    if addresses and left_out:
+        show_warning(f"pods get the source {first_names(sorted(addresses))} back. If {compact_hosts(left_out)} have "
+                     "ingress entries, these keep such pods out until those hosts are rolled back, too")
+    is_lacking = any(own.admitted is not None and not addresses.issubset(own.admitted) for own in noted.values())
+    return sorted(addresses) if is_lacking else []
+
+
+def hold_for_undo(steps: HostSteps, host: str, state_dir: str, addresses: Sequence[str]) -> dict[str, Any]:
+    """Return the result of the task before a rollback."""
+    if HostSources(*STATE.host_sources.get(host) or ()).admitted is None:
+        return shown_as_skipped()
+    result = steps.command(_SOURCES, {_SOURCES: {"action": HOLD, "addresses": addresses, "state_dir": state_dir}})
+    if error := error_of(result):
+        show_warning(f"{host}: its ingress entries cannot let in {first_names(addresses)}: {error}")
+    return {"changed": bool(result.get("changed"))}

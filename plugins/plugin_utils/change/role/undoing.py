@@ -47,6 +47,7 @@ from ..write.undo_lockouts import LockoutError, check_lockouts
 from .entry import HostEntry
 from .play_hosts import with_other_hosts
 from .request import RoleRequest
+from .source_moves import hold_for_undo, note_undo, returning_sources
 
 
 class Undo:
@@ -60,16 +61,19 @@ class Undo:
         """Ask the node for its runs, and for the lockouts of the undo. Raises ``AnsibleError``."""
         node, given = self._node(), resolve(self._variables, "nodenet_rollback_run")
         arguments: dict[str, Any] = {"state": "gathered", "takeover": node.settings.takeover}
+        run_id = "" if given in (NEWEST, LAST_PER_NODE) else given
         if server := server_of(self._action, self._variables):
-            arguments["keep_reachable"] = {"connection": server,
-                                           "run_id": "" if given in (NEWEST, LAST_PER_NODE) else given}
+            arguments["keep_reachable"] = {"connection": server, "run_id": run_id}
         options = node.guard_options(arguments)
-        result = self._steps.execute({GUARD: options}, {}, is_check=True).results[GUARD].result
+        results, fields = self._steps.execute({GUARD: options}, {}, is_check=True, sources={
+            "state_dir": node.settings.state_dir, "undone_run": run_id})
+        result = results[GUARD].result
         if error := error_of(result):
             return {"failed": True, "msg": error}
         enter_guard_result(self._host, options.values, result, self._is_check)
         enter(RunsRead(plain(result["undoable"])), self._host)
         STATE.runs_of_nodes.set(self._host, plain(result))
+        note_undo(self._host, plain(fields["sources"]))
         return self._steps.with_ansible_fields({})
 
     def select(self) -> dict[str, Any]:
@@ -95,7 +99,12 @@ class Undo:
             STATE.rollback_choices.set(host, choice)
             enter(StepSent("rollback") if choice.undo else Done(Outcome(outcomes.UNCHANGED, choice.details)), host)
         save_running_result()
-        return {"undoes": any(choice.undo for choice in choices.values()) and not self._is_check}
+        undoing = [] if self._is_check else [host for host, choice in choices.items() if choice.undo]
+        return {"undoes": bool(undoing), "sources": returning_sources(undoing, left_out)}
+
+    def hold_sources(self, addresses: Sequence[str]) -> dict[str, Any]:
+        """Let in the source addresses that pods get back. No failure stops the rollback."""
+        return hold_for_undo(self._steps, self._host, self._node().settings.state_dir, addresses)
 
     def write(self) -> dict[str, Any]:
         """Undo the chosen run. A node with dead endpoints still tries its connections, so it fails only later."""

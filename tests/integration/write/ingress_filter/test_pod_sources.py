@@ -41,7 +41,7 @@ class Site:
         return run
 
     def admitted(self):
-        tables = (parse_table(host.exec("nft", "list", "table", "ip", "nodenet")) for host in self.network.nodes.values())
+        tables = (parse_table(host.exec("nft", "list table ip nodenet")) for host in self.network.nodes.values())
         return [{*inner_addresses(table, "ingress_filter")[1]} & (FIRST | SECOND) for table in tables]
 
 
@@ -62,7 +62,7 @@ def test_two_nodes_get_new_addresses_and_their_old_ones_back(site):
     run = site.run(5, node_ingress=entries, nodenet_plan=f"{plan}/review.json").ok()
     assert run.batches == [["node1"], ["node2"]] and site.admitted() == [SECOND, SECOND]
     site.run(5, playbook="metal.nodenet.rollback").ok()
-    assert all(FIRST <= addresses for addresses in site.admitted())
+    assert all(addresses >= FIRST for addresses in site.admitted())
     site.run(4).ok()
     assert site.admitted() == [FIRST, FIRST]
 
