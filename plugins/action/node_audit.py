@@ -120,7 +120,8 @@ class ActionModule(ActionBase):
         options = self._options(
             arguments, {name: of_role.values for name, of_role in of_roles.items()} if given is None else given, host)
         request = AuditRequest({}, {}, scope.by_default, stored=scope.stored,
-                               state_dir=str(self._variables.get("node_state_dir") or DEFAULT_PATH))
+                               state_dir=str(self._variables.get("node_state_dir") or DEFAULT_PATH),
+                               with_exposure=bool(self._variables.get("nodenet_results_dir")))
         results = self._results(request, options, arguments, host)
         note_look(host, results)
         for name, of_role in of_roles.items():

@@ -28,7 +28,7 @@ from ..reconcile.definition import earlier_runs_on
 from ..reconcile.differences import STALE, Differences
 from ..reconcile.drift import NOT_DELIVERED, RULES_STALE, findings_of
 from ..reconcile.owner import processes_of
-from ..reconcile.result import SUMMARY, RunResult
+from ..reconcile.result import EXPOSURE, SUMMARY, RunResult
 from ..reconcile.run import is_in_own_table
 from .changes import Changes, service_of, services_in
 from .comparison import LEFT_OUT, NO_PROXY, Compared, Comparison
@@ -83,6 +83,8 @@ class ModuleAudit(NamedTuple):
     of_entries: Sequence[Finding] = ()
     #: The services of expectations that the node has in another state than the objects.
     suspects: Collection[str] = ()
+    #: The ``ExposedPort`` of each way into the node. At most one module of an audit has them.
+    exposure: Sequence[Sequence[Any]] | None = None
 
     @property
     def findings(self) -> list[Finding]:
@@ -117,7 +119,8 @@ class ModuleAudit(NamedTuple):
     def to_json(self) -> dict[str, Any]:
         """Return an entry of the result ``modules``."""
         return {**self.result.to_json(self.findings), "warnings": list(map(text_of, self.result.warnings)),
-                **({SUMMARY: self.summary} if self.summary else {})}
+                **({SUMMARY: self.summary} if self.summary else {}),
+                **({} if self.exposure is None else {EXPOSURE: self.exposure})}
 
 
 def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Changes,

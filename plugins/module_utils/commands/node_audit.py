@@ -98,6 +98,8 @@ class AuditRequest(NamedTuple):
     expectations: ExpectationOrder | None = None
     #: The modules that no variable describes. Their last-applied configurations in ``state_dir`` count.
     stored: Sequence[str] = ()
+    #: Whether a report wants the table of the node's ways in.
+    with_exposure: bool = False
 
     def comparisons_on(self, node: NodeState) -> StoredComparisons:
         """Return what to compare, with what the node has stored. Raises ``ClusterFileError``."""
@@ -161,8 +163,8 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         for node in nodes if request.workloads else ():
             node.facts.setdefault(WORKLOADS.key, request.workloads)
         notes += _pod_follower_findings(nodes[-1])
-        audits += audit_with_expectations(comparisons, list(map(Read, nodes, request.starts)), changes,
-                                          request.expectations, expects_changes=not request.states)
+        audits += audit_requested(request, comparisons, list(map(Read, nodes, request.starts)), changes,
+                                  expects_changes=not request.states)
     state = compress(capture(kernel, MORE_PARTS)) if request.keep_state else b""
     return _response([*audits, *compared.unknown], notes, state)
 
@@ -236,14 +238,17 @@ def _add_pods_of_entries(kernel: KernelState, live: Sequence[Comparison]) -> Non
             return
 
 
-def audit_with_expectations(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Changes,
-                            order: ExpectationOrder | None, expects_changes: bool = False) -> list[ModuleAudit]:
-    """Return the result of ``audit`` with the traces of the entries. Without any, none of their code is loaded."""
+def audit_requested(request: AuditRequest, comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Changes,
+                    expects_changes: bool = False) -> list[ModuleAudit]:
+    """Return the result of ``audit`` with the expectations and the ways in. Only the requested code is loaded."""
     audits = audit(comparisons, reads, changes, expects_changes)
-    if not (order and comparisons):
-        return audits
-    from ..audit.expected.traced import with_expectations
-    return with_expectations(audits, order, comparisons, reads[-1], changes)
+    if request.expectations and comparisons:
+        from ..audit.expected.traced import with_expectations
+        audits = with_expectations(audits, request.expectations, comparisons, reads[-1], changes)
+    if request.with_exposure and audits:
+        from ..audit.exposure import exposed_ports
+        audits[0] = audits[0]._replace(exposure=exposed_ports(reads[-1].node, comparisons))
+    return audits
 
 
 def _try_expectations(request: AuditRequest, order: ExpectationOrder) -> dict[str, Any]:

@@ -15,8 +15,8 @@ from ..trace.model.ranges import Ranges, intersect, subtract
 from .model import Row, WayKind
 
 #: What the rows of the kinds ``ROUTED`` and ``UNKNOWN`` have in place of an address, and of a port.
-_ADDRESSES = {WayKind.ROUTED: "cluster IPs and pods", WayKind.UNKNOWN: "any"}
-_ANY_PORT = "any"
+CLUSTER_NETWORKS, ANYTHING = "cluster IPs and pods", "any"
+_ADDRESSES = {WayKind.ROUTED: CLUSTER_NETWORKS, WayKind.UNKNOWN: ANYTHING}
 _EVERYBODY = ("0.0.0.0/0", "::/0")
 
 
@@ -29,7 +29,7 @@ def address_text(row: Row) -> str:
 
 def port_text(row: Row) -> str:
     """Return the ports of a row, such as ``22/tcp`` or ``1-21,23-65535/tcp``."""
-    return f"{describe_ports(row.way.ports)}/{row.way.protocol}" if row.way.protocol else _ANY_PORT
+    return f"{describe_ports(row.way.ports)}/{row.way.protocol}" if row.way.protocol else ANYTHING
 
 
 def networks_of(family: str, open_to: Ranges, clients: Ranges) -> list[str]:

@@ -43,6 +43,7 @@ PARTS: tuple[Part[Any], ...] = (
     host.LEGACY_TABLES,
     *flows.UDP_FLOWS.values(),
     listeners.NODE_LISTENERS,
+    listeners.LISTENER_PROGRAMS,
     listeners.POD_SOCKETS,
     health_checks.HEALTH_ANSWERS,
     follower.FOLLOWER,

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 #: The key of a node's summary in the result of a module. Only reports read it.
 SUMMARY = "summary"
+#: The same for the table of its ways in.
+EXPOSURE = "nodenet_exposure"
 #: Two more such keys: ``RunResult.has_same_objects``, and the result of ``review/causes.py``.
 SAME_OBJECTS, CAUSES = "nodenet_same_objects", "nodenet_causes"
 #: And two more: ``RunResult.left_nodes``, and each warning about running programs with their names.

@@ -165,8 +165,9 @@ PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda
 #: Version 5 adds topics, such as the age of kube-proxy's rules.
 #: Version 6 adds ``seen_as`` and the sources of connections to the expectations, each with a default.
 #: It also adds the topic ``announcements``.
-AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict, dict, dict],
-                      key="verify_format")
+#: Version 7 adds ``exposure``. In older files it is unknown.
+AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict, dict, dict,
+                                       lambda old: {**old, "exposure": None}], key="verify_format")
 #: Version 2 adds ``has_succeeded``. In older files, no command is known to have succeeded.
 COMMAND_LOG = Format("log of commands", [dict])
 #: These three are only read. The log takes their content, and replaces them.
@@ -193,7 +194,9 @@ WRITE_RESULT = Format("result of a write", [
 #: Version 7 adds ``is_of_sidecar`` to the ports of pods. Where it is missing, a port is of an ordinary container.
 #: Version 8 adds the announcements, and the pods of egress entries. Where they are missing, they read as unknown.
 #: Version 9 adds the names of pods, and the status of the service that follows them.
-COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict, dict, dict, _with_pod_names])
+#: Version 10 adds the programs of listeners. Where they are missing, the listeners have no names.
+COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict, dict, dict, dict, _with_pod_names,
+                                           dict])
 #: The statistic ``nodenet_review_plan``. The plan in it has its own version.
 #: Version 2 adds ``versions`` and ``snapshot.objects_sha256`` to that plan, and leaves out its verdict.
 PLAN_VALUE = Format("plan as a value", [dict])

@@ -24,6 +24,7 @@ from ....module_utils.reconcile.drift import findings_of
 from ....module_utils.reconcile.owner import SERVICE_MODULE
 from ....module_utils.reconcile.result import (
     CAUSES,
+    EXPOSURE,
     INGRESS_EDITS,
     JOINING_NODES,
     LEFT_NODES,
@@ -77,6 +78,8 @@ class ModuleResult:
     detected: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     #: What an audit returns for the checks across nodes.
     summary: dict[str, Any] = field(default_factory=dict)
+    #: The ways into the node, if this module of an audit has them.
+    exposure: Sequence[Sequence[Any]] | None = None
     #: False if the result has the field ``not_compared``.
     is_compared: bool = True
     #: The effects that the report refuses on this host.
@@ -245,7 +248,7 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         traffic=result.get("traffic"), review=result.get("review") or {},
         detected=detected,
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
-        is_compared=not result.get("not_compared"),
+        is_compared=not result.get("not_compared"), exposure=result.get(EXPOSURE),
         refused_effects=result.get(REFUSED_EFFECTS) or (), accepted=result.get(ACCEPTED, ()),
         has_same_objects=bool(result.get(SAME_OBJECTS)), causes=result.get(CAUSES, {}),
         removes_all=bool(result.get(REMOVES_ALL)),

@@ -20,6 +20,7 @@ from ....module_utils.netfilter.diff_entry import DIFF_INDEX
 from ....module_utils.reconcile.result import (
     CAUSES,
     DESIRED_SHA256,
+    EXPOSURE,
     HELD_ADDRESSES,
     INGRESS_EDITS,
     JOINING_NODES,
@@ -101,7 +102,7 @@ def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
     private = (DIFF_INDEX, SUMMARY, SAME_OBJECTS, CAUSES, LEFT_NODES, RUNNING_PROGRAMS, REMOVES_ALL, HELD_ADDRESSES,
                HARMS, OWN_SHA256, OLDER_OBJECTS, OBSTACLE, WRONG_CLUSTER, DESIRED_SHA256, WRITER_CHANGE,
-               NAMED_PODS, SHA256_BESIDE_PODS, STARTS_POD_SERVICE, JOINING_NODES)
+               NAMED_PODS, SHA256_BESIDE_PODS, STARTS_POD_SERVICE, EXPOSURE, JOINING_NODES)
     public = {key: value for key, value in result.items() if key not in private}
     if INGRESS_EDITS in public:
         # The comparison of traffic leaves out what ingress entries drop.

@@ -17,7 +17,7 @@ from ....module_utils.audit.audit import ModuleAudit, Read
 from ....module_utils.audit.changes import Changes, LogEntry, entries_from_json
 from ....module_utils.audit.stored import STORED
 from ....module_utils.cluster.lenient import mappings_among
-from ....module_utils.commands.node_audit import AuditRequest, audit_with_expectations
+from ....module_utils.commands.node_audit import AuditRequest, audit_requested
 from ....module_utils.files.content import InputFile
 from ....module_utils.node_state.from_capture import CapturedState
 from ....module_utils.node_state.parts.host import earlier_runs_fact
@@ -51,7 +51,7 @@ class Collected:
         is_same_cluster = self.changes and services_digest(first.objects or ()) == self.services
         changes = Changes((first.params.cluster_sha256 or "") if is_same_cluster else "", self.changes, self.problem)
         return [audited._replace(result=audited.result._replace(collected=self.created))
-                for audited in (*unknown, *audit_with_expectations(comparisons, reads, changes, request.expectations))]
+                for audited in (*unknown, *audit_requested(request, comparisons, reads, changes))]
 
     def to_bytes(self) -> bytes:
         """Return the content of the node's file."""

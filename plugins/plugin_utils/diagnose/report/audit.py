@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.audit.comparison import CALICO_NOT_FOUND, LEFT_OUT
+from ....module_utils.audit.exposed_port import ExposedPort
 from ....module_utils.diagnosis.summary import NODE, Summary
 from ....module_utils.finding import (
     BROKEN,
@@ -117,6 +118,8 @@ class Audit(NamedTuple):
     hosts: Mapping[str, HostFindings]
     #: By host, for those that have returned one.
     summaries: Mapping[str, Summary] = {}
+    #: The same for the tables of the ways in.
+    exposure: Mapping[str, Sequence[ExposedPort]] = {}
 
     @property
     def groups(self) -> dict[HostFindings, list[str]]:
@@ -192,11 +195,14 @@ def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], n
     """Read the results ``<results>/<host>/<module>.json`` of all hosts. Raises ``ReportError``."""
     verdicts: dict[str, HostFindings] = {}
     summaries: dict[str, Summary] = {}
+    exposure: dict[str, list[ExposedPort]] = {}
     for host in hosts:
         modules = read_host(results / host, now)
         verdicts[host] = _verdict(modules, errors.get(host, ""))
         summaries.update((host, module.summary) for module in modules if module.summary)
-    return with_blame(with_findings(Audit(verdicts, summaries), findings_across(summaries)))
+        exposure.update((host, [ExposedPort(*row) for row in module.exposure])
+                        for module in modules if module.exposure is not None)
+    return with_blame(with_findings(Audit(verdicts, summaries, exposure), findings_across(summaries)))
 
 
 def with_blame(audit: Audit) -> Audit:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ....module_utils.audit.exposed_port import ExposedPort
 from ....module_utils.commands.node_audit import pack, unpack
 from ....module_utils.diagnosis.summary import Summary
 from ....module_utils.finding import FAILED, NOT_COMPARED, OK, Finding, cause_key
@@ -20,6 +21,7 @@ from ....module_utils.stored.formats import AUDIT_REPORT
 from ...common.report.results import NO_RESULT
 from ..across.all_checks import findings_across
 from .audit import Audit, HostFindings, format_summary, hosts_by_finding, in_order, with_blame, with_findings
+from .exposure import NO_TABLE, ports_by_host
 from .matrix import matrix_of
 
 
@@ -45,6 +47,8 @@ def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
                   for host, one in audit.hosts.items()},
         "findings": [{**one.to_json(), "nodes": hosts} for one, hosts in audit.findings.items()],
         "symptoms": [{**finding.to_json(), "nodes": hosts} for finding, hosts in symptoms.items()],
+        "exposure": [{"host": host, **port._asdict()} for host, ports in ports_by_host(audit).items()
+                     for port in ports],
         "matrix": matrix_of(audit).to_json(), "summaries": dict(audit.summaries)})
 
 
@@ -69,16 +73,19 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
     missing = HostFindings("", (NO_RESULT.finding("missing: no partial result has this node"),))
     merged = dict.fromkeys(hosts, missing)
     summaries: dict[str, Summary] = {}
+    exposure: dict[str, Sequence[ExposedPort]] = {}
     ignored: dict[str, set[str]] = {}
     reports = sorted((_read(part, index) for index, part in enumerate(parts)), key=lambda report: report.created)
     for report in reports:
         for host, verdict in report.audit.hosts.items():
             merged[host], ignored[host] = verdict, report.ignored.get(host, set())
             summaries.pop(host, None)
+            exposure.pop(host, None)
         summaries.update(report.audit.summaries)
+        exposure.update(report.audit.exposure)
     across = {host: [finding for finding in findings if finding.code not in ignored[host]]
               for host, findings in findings_across(summaries).items()}
-    return with_blame(with_findings(Audit(merged, summaries), across)), {
+    return with_blame(with_findings(Audit(merged, summaries, exposure), across)), {
         "source": ", ".join(dict.fromkeys(report.source for report in reports)),
         "snapshot": ", ".join(f"{len(report.audit.hosts)} nodes at {report.created}" for report in reports)}
 
@@ -86,6 +93,16 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
 def _parts(verdicts: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     """Convert ``HostFindings.part_verdicts``. The findings tell which parts differ."""
     return tuple((module, verdict if verdict in (NOT_COMPARED, FAILED) else OK) for module, verdict in verdicts.items())
+
+
+def _exposure(data: Mapping[str, Any]) -> dict[str, list[ExposedPort]]:
+    """Return the ways in by host. A file from before that table has none of them."""
+    if data["exposure"] is None:
+        return {}
+    ports: dict[str, list[ExposedPort]] = {host: [] for host in data["nodes"]}
+    for row in data["exposure"]:
+        ports[row["host"]].append(ExposedPort(*(row[name] for name in ExposedPort._fields)))
+    return {host: rows for host, rows in ports.items() if [row.doubt for row in rows] != [NO_TABLE.doubt]}
 
 
 def _read(part: Any, index: int) -> _Report:
@@ -107,7 +124,7 @@ def _read(part: Any, index: int) -> _Report:
             findings[host] = [finding for finding in findings[host] if cause_key(finding) not in causes]
         verdicts = {host: HostFindings(str(node["kube_proxy"]), in_order(findings[host]), _parts(node.get("parts", {})))
                     for host, node in data["nodes"].items()}
-        return _Report(str(data["created"]), str(data["source"]), Audit(verdicts, summaries), ignored)
+        return _Report(str(data["created"]), str(data["source"]), Audit(verdicts, summaries, _exposure(data)), ignored)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise StateError(f"{name} is not a result of metal.nodenet.verify: "
                          f"{type(error).__name__}: {one_line(error)}") from None

@@ -11,6 +11,7 @@ from ....module_utils.finding import BROKEN, NOTE
 from ...common.report.host_ranges import compact_hosts
 from ...common.report.markdown import as_text, bullets, section, table, warnings_section
 from .audit import Audit, finding_line, format_summary
+from .exposure import way_lines
 from .manual import WHERE, manual_entries
 
 
@@ -26,6 +27,8 @@ def format_audit_markdown(audit: Audit, about: Mapping[str, str], notes: Sequenc
         lines += section(f"{group.verdict}: {compact_hosts(hosts)}",
                          bullets([*group.lines, *(f"Fix: {fix}" for fix in group.fixes)]))
     lines += [*warnings_section(audit.warnings), *section("Notes", _causes(audit, NOTE))]
+    if ways := way_lines(audit):
+        lines += section("Ways in", table(("address", "port", "leads to", "open to"), ways))
     codes = [f"- `{name}`: {entry.meaning}. See `{entry.place}`"
              for name, entry in manual_entries(audit.findings).items()]
     if codes:

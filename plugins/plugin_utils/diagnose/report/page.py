@@ -13,6 +13,7 @@ from ...common.report.groups import Group
 from ...common.report.page.content import Page
 from ...common.report.traffic import AUDIT
 from .audit import Audit, format_summary
+from .exposure import way_lines
 from .manual import WHERE, manual_entries
 from .matrix import matrix_of
 
@@ -24,4 +25,5 @@ def audit_page(audit: Audit, groups: Sequence[Group], about: Mapping[str, Any]) 
                 rest="The playbook metal.nodenet.plan writes all of them to plan.md.",
                 template=Path(__file__).with_name("audit.html.j2"),
                 sections={"verdicts": audit.groups, "causes": audit.causes, "codes": manual_entries(audit.findings),
-                          "matrix": matrix_of(audit) if len(audit.hosts) > 1 else None, "manual_note": WHERE})
+                          "matrix": matrix_of(audit) if len(audit.hosts) > 1 else None, "manual_note": WHERE,
+                          "ways": way_lines(audit)})
