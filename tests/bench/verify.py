@@ -40,14 +40,14 @@ def main(*sizes):
         objects = cluster([f"10.244.1.{number}" for number in range(5, 10)], services=100, nodes=())
         with node() as one, tempfile.TemporaryDirectory() as folder:
             add_pod_network(one, ["10.244.1.5", "10.244.1.6"], ["10.244.0.0/16"])
-            objects["items"] += _add_peers(one, hosts)
+            objects["items"] += add_peers(one, hosts)
             fleet = Fleet(Path(folder), dict.fromkeys(hosts, one), node_name="{{ inventory_hostname }}",
                           nodenet_cluster_file="cluster.json", node_calico_nat=True)
             fleet.role("node", "--limit=node1", node_prerequisites=False, node_persistence=False,
                        nodenet_commit_confirm=False, node_cluster=str(fleet.write("cluster.json", objects))).ok()
             playbooks = {} if ping else {"ping": str(fleet.write("ping.yml", _PING))}
             for name, playbook in {**playbooks, "verify": "metal.nodenet.verify"}.items():
-                seconds, cpu, memory = _measure(folder, playbook)
+                seconds, cpu, memory = measure(folder, playbook)
                 ping = ping or cpu / size
                 print(_ROW.format(size, name, f"{seconds:.1f}", f"{cpu:.1f}", f"{cpu / size:.3f}",
                                   f"{cpu / size / ping:.2f}", f"{memory:.0f}"), flush=True)
@@ -58,7 +58,7 @@ def main(*sizes):
             assert all(report["summaries"][name]["tunnel ends"]["ipv4"][1] for name in hosts), "no tunnel was compared"
 
 
-def _add_peers(one, hosts):
+def add_peers(one, hosts):
     """Add a tunnel to the pods of all hosts, and return the objects that describe it.
 
     The hosts share the tunnel's device, so all have its MAC address, and the public address of one NAT gateway.
@@ -88,7 +88,7 @@ def _add_peers(one, hosts):
     return items
 
 
-def _measure(folder, playbook):
+def measure(folder, playbook):
     """Return seconds, CPU seconds, and the peak memory of Ansible's main process in MiB."""
     started, cpu, memory = time.monotonic(), _cpu(), 0
     with tempfile.TemporaryFile("w+") as output:

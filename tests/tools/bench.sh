@@ -9,7 +9,7 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../.."
 : "${ANSIBLE_COLLECTIONS_PATH:?use make}"
-[ $# != 0 ] || set -- interfaces render kernel nftables busy_node floating_ips egress ingress own_pods pools blanks connections effects entries fleet preview apply daily_run builtin_iptables window_review loss_use trials rollout lost_controller verify watch controller diagnosis files follow first_packet follow_cost limits
+[ $# != 0 ] || set -- interfaces render kernel nftables busy_node floating_ips egress ingress own_pods pools blanks connections effects entries fleet preview apply daily_run builtin_iptables window_review loss_use trials rollout lost_controller verify exposure watch controller diagnosis files follow first_packet follow_cost limits
 
 if [ "$(id -u)" != 0 ]; then
     printf 'The benchmarks create network namespaces with iptables rules, which requires root.\n' >&2

@@ -33,7 +33,8 @@ def exposed_ports(node: NodeState, comparisons: Sequence[Comparison]) -> list[Ex
     objects = max((comparison.objects or () for comparison in comparisons), key=len, default=())
     try:
         inside, names = _inside(node, comparisons, objects), _pod_names(node)
-        return [port for family in node.families() for port in _ports(Exposure(node, family, inside, names, objects))]
+        return [port for family in node.families()
+                for port in _ports(Exposure(node, family, inside, names, objects, needs_endpoints=False))]
     except Exception as error:
         # The table must not cost the audit its verdict.
         return [ExposedPort(doubt=failure_of("the ways in could not be listed", error).text)]

@@ -82,8 +82,9 @@ def _by_interface(routing: Routing, own: Ranges) -> dict[str, Ranges]:
 class Reach:
     """The traces of some clients on one node, in one family."""
 
-    def __init__(self, rules: RuleSet, clients: Ranges) -> None:
-        self._rules, self.clients = rules, clients
+    def __init__(self, rules: RuleSet, clients: Ranges, needs_endpoints: bool = False) -> None:
+        """``needs_endpoints``: trace each endpoint, even if the first one lets all clients in."""
+        self._rules, self.clients, self._needs_endpoints = rules, clients, needs_endpoints
         self._arrivals: dict[Ranges, list[tuple[Ranges, Ranges]]] = {}
 
     def arrivals(self, address: Ranges) -> list[tuple[Ranges, Ranges]]:
@@ -111,21 +112,24 @@ class Reach:
         ``has_listener``: a process gets the connections that the rules do not translate.
         """
         try:
-            outcomes = self._outcomes(way, has_listener, None)
+            outcomes = self._outcomes(way, has_listener, Branch(Packets(), is_sample=not self._needs_endpoints))
+            if any(map(_depends_on_choice, outcomes)):
+                outcomes = self._outcomes(way, has_listener, Branch(Packets()))
             rows = self._rows(way, outcomes)
             if any(row.open_to is None or (way.kind in SERVICE_KINDS and not row.endpoints) for row in rows):
                 # Only the steps tell the reason.
-                rows = self._rows(way, self._outcomes(way, has_listener, ()))
+                rows = self._rows(way, self._outcomes(way, has_listener, Branch(Packets(), steps=())))
         except NetfilterError as error:
             return [Row(self._rules.family, way, None, doubt=str(error), possible=self.clients)]
         return rows
 
-    def _outcomes(self, way: Way, has_listener: bool, steps: tuple[()] | None) -> list[_Outcome]:
+    def _outcomes(self, way: Way, has_listener: bool, first: Branch) -> list[_Outcome]:
+        """``first``: how to trace. Its packets are replaced."""
         rules, outcomes = self._rules, []
         for interface, clients in self.arrivals(way.addresses):
             packets = Packets(clients, way.addresses, single(protocol_number(way.protocol)), single(CLIENT_PORT),
                               way.ports, in_interface=interface, state=NEW)
-            for end in NodePath(rules, False).follow(Branch(packets, steps=steps), from_node=False):
+            for end in NodePath(rules, False).follow(first._replace(packets=packets), from_node=False):
                 sent = end.branch.with_original_source().entered
                 gets_in: bool | None = end.verdict == ACCEPT and _arrives(way.kind, end, has_listener)
                 if gets_in:
@@ -170,6 +174,12 @@ def _arrives(kind: WayKind, end: End, has_listener: bool) -> bool:
     if kind == WayKind.LISTENER:
         return end.is_local
     return kind == WayKind.UNUSED or bool(end.branch.original) or (has_listener and end.is_local)
+
+
+def _depends_on_choice(outcome: _Outcome) -> bool:
+    """Return whether a random choice that a sample has left out could let these clients in."""
+    return outcome.end.branch.is_sample and outcome.end.branch.share < 1 and not (
+        outcome.gets_in and outcome.is_certain)
 
 
 def _clients(outcomes: Iterable[_Outcome]) -> Ranges:

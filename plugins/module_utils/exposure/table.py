@@ -29,13 +29,13 @@ from ..node_state.parts.network import NETWORK
 from ..node_state.parts.nft_tables import NFT_TABLES
 from ..node_state.state import NodeState
 from ..reconcile.all_rules import read_all_rules
-from ..trace.compare.blocked_clients import NO_CLIENTS
+from ..trace.compare.frontends import cluster_ips, has_proxy_rules
 from ..trace.compare.surroundings import Surroundings
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.host import Addresses
 from ..trace.model.ranges import Ranges, RangesIndex, intersect, single, subtract, union
 from ..trace.model.routing import UNICAST
-from ..trace.model.values import network_ranges
+from ..trace.model.values import NO_CLIENTS, network_ranges
 from .model import ALL_PORTS, PROTOCOLS, SERVICE_KINDS, Row, Way, WayKind
 from .reach import Reach, without_machines
 from .ways import UNROUTED, claimed_ways, listener_ways, service_ways, translated_ways
@@ -48,13 +48,14 @@ class Exposure:
     """One state of a node, present or planned, in one family. What cannot be read gives rows that are unknown."""
 
     def __init__(self, node: NodeState, family: str, inside: ClusterAddresses, pod_names: Mapping[str, str] = {},
-                 objects: Sequence[Any] = ()) -> None:
+                 objects: Sequence[Any] = (), needs_endpoints: bool = True) -> None:
         """``inside``: who is no outside client. ``pod_names``: ``NAMESPACE/NAME`` by address.
 
         ``objects``: their Services give names in IPVS mode, and rows where a program replaces kube-proxy.
+        ``needs_endpoints``: False if a row may lack some of its endpoints. That is much faster.
         """
         self._node, self.family, self._pod_names, self._objects = node, family, pod_names, objects
-        self._knows_pods = bool(inside.pods)
+        self._knows_pods, self._needs_endpoints = bool(inside.pods), needs_endpoints
         self._pods, nodes = (union(map(network_ranges, texts)) for texts in inside.in_family(family))
         #: Why no trace proves anything; usually empty.
         self.problem = ""
@@ -82,7 +83,8 @@ class Exposure:
         A way can be any addresses and ports. It is divided into the ways of the node, and a rest of the kind
         ``UNUSED``.
         """
-        reach = Reach(self.rules, self.clients if clients is None else subtract(clients, self.rules.local))
+        reach = Reach(self.rules, self.clients if clients is None else subtract(clients, self.rules.local),
+                      self._needs_endpoints)
         if ways is not None:
             return [row for way in dict.fromkeys(part for asked in ways for part in self._parts(asked))
                     for row in self._rows(way, reach)]
@@ -102,6 +104,8 @@ class Exposure:
         has_program = not routing or any(any(routing.stack.doubts(interface))
                                          for interface, _clients in reach.arrivals(way.addresses))
         is_hidden = way.kind in SERVICE_KINDS and way.place not in self._in_rules
+        if way.kind == WayKind.ROUTED:
+            is_hidden = not (has_proxy_rules(self.rules) or self.rules.balancer)
         return f"{self._replacement} can deliver connections without the rules" if has_program or is_hidden else ""
 
     @cached_property
@@ -174,16 +178,21 @@ class Exposure:
         around = Surroundings.of(self._node.read(NETWORK), self.family)
         gateways = [network_ranges(route.gateway) for route in around.all_routes if route.gateway]
         neighbours = intersect(union([around.networks, *gateways]), self.clients)
-        targets = [] if self.problem else list(self._routed_targets())
-        if not neighbours or (self._knows_pods and not self._pods and not targets):
+        if not neighbours:
             return []
-        way = Way(union([self._pods, *(target.addresses for target in targets)]), "", ALL_PORTS, WayKind.ROUTED)
-        reach, unsure = Reach(self.rules, neighbours), dict[Ranges, str]()
+        way = Way(union([self._pods, cluster_ips(self.rules)]), "", ALL_PORTS, WayKind.ROUTED)
+        if self._knows_pods and not way.addresses:
+            return []
+        reach = Reach(self.rules, neighbours)
         if doubt := self.problem or self._bypass(way, reach):
             return [Row(self.family, way, None, doubt=doubt, possible=neighbours)]
-        if not self._pods:
-            unsure[neighbours] = "the networks of pods are unknown"
-        for target in targets:
+        return [self._routed_row(way, reach)]
+
+    def _routed_row(self, way: Way, reach: Reach) -> Row:
+        """A neighbour that has got to one target needs no trace to the others."""
+        neighbours = reach.clients
+        unsure = {} if self._pods else {neighbours: "the networks of pods are unknown"}
+        for target in self._routed_targets():
             rows = reach.rows(target)
             unsure.update((row.possible, row.doubt) for row in rows if row.open_to is None)
             if admitted := union(row.open_to or () for row in rows):
@@ -192,8 +201,9 @@ class Exposure:
                 break
         admitted = subtract(neighbours, reach.clients)
         doubt = next((text for clients, text in unsure.items() if intersect(clients, reach.clients)), "")
-        return [Row(self.family, way, None, doubt=doubt, possible=union([admitted, *unsure])) if doubt
-                else Row(self.family, way, admitted)]
+        if doubt:
+            return Row(self.family, way, None, doubt=doubt, possible=union([admitted, *unsure]))
+        return Row(self.family, way, admitted)
 
     def _routed_targets(self) -> Iterator[Way]:
         """Yield the pods to which the node has a route, and each port of a cluster IP."""

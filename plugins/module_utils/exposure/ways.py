@@ -22,7 +22,7 @@ from ..netfilter.rules.addresses import family_of, parse_address
 from ..node_state.parts.listeners import LISTENER_PROGRAMS, NODE_LISTENERS, POD_SOCKETS, listener_key
 from ..node_state.state import NodeState
 from ..trace.compare.affected import Destination, matching
-from ..trace.compare.frontends import cluster_ips
+from ..trace.compare.frontends import cluster_ips, node_port_addresses
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import Packets
 from ..trace.model.ranges import Ranges, contains, intersect, intervals, only, single, subtract, union
@@ -37,6 +37,7 @@ UNROUTED = {IPV4: union([LOOPBACK[IPV4], network_ranges("169.254.0.0/16")]),
 _FRONTEND_CHAINS = {
     "nat": ("KUBE-SERVICES", "KUBE-NODEPORTS"), "filter": ("KUBE-EXTERNAL-SERVICES",),
     nftables.TABLE: (nftables.SERVICES, nftables.SERVICE_ENDPOINTS_CHECK, nftables.NODEPORT_ENDPOINTS_CHECK)}
+_NODE_PORT_MAPS = (f"@{nftables.SERVICE_NODEPORTS} ", f"@{nftables.NO_ENDPOINT_NODEPORTS} ")
 
 
 def each_address(addresses: Ranges) -> Iterator[Ranges]:
@@ -61,13 +62,13 @@ def listener_ways(node: NodeState, rules: RuleSet, own: Ranges) -> Iterator[Way]
 
 def service_ways(rules: RuleSet, own: Ranges) -> Iterator[Way]:
     """Yield the frontends of kube-proxy other than cluster IPs, also those without endpoints."""
-    internal = cluster_ips(rules)
+    internal, of_node_ports = cluster_ips(rules), intersect(own, node_port_addresses(rules) or own)
     for table, model in rules.models.items():
         for chain in _FRONTEND_CHAINS.get(table.partition(" ")[0], ()):
             for rule in model.expanded().get(chain, ()):
                 address = model.destination(rule)
                 if address is None or not contains(internal, address):
-                    yield from _frontends(rules, model, rule, own)
+                    yield from _frontends(rules, model, rule, of_node_ports)
     yield from _virtual_servers(rules, own)
 
 
@@ -76,7 +77,7 @@ def _frontends(rules: RuleSet, model: RuleTable, rule: str, own: Ranges) -> Iter
     for packets in dict.fromkeys(branch.entered for branch in matching(model, rule, Destination())) if name else ():
         if only(packets.destination_port) is not None:
             # In nftables mode, the rule of a node port is expanded for each address of the node.
-            is_node_port = only(packets.destination) is None or "nodeport" in rule.partition(" {")[0]
+            is_node_port = only(packets.destination) is None or any(text in rule for text in _NODE_PORT_MAPS)
             addresses = intersect(packets.destination, own) if is_node_port else packets.destination
             yield from _ways(rules, packets._replace(destination=addresses),
                              WayKind.NODE_PORT if is_node_port else WayKind.EXTERNAL, f"Service {name}")

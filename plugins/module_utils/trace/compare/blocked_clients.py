@@ -19,7 +19,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from ...netfilter.errors import NetfilterError
-from ...netfilter.model import IPV4, IPV6, Table
+from ...netfilter.model import Table
 from ...netfilter.nftables.own_table import TABLE as OWN_TABLE
 from ...netfilter.plan.client_blocks import address_blocks
 from ...netfilter.plan.foreign_rules import is_chain_of_program
@@ -32,16 +32,13 @@ from ..model.limits import MOST_STEPS, Budget
 from ..model.packets import NEW, Branch, Packets, Step
 from ..model.ranges import LOOPBACK_INTERFACE, Ranges, complement, intersect, subtract, union
 from ..model.rules import ACCEPT, DNAT, DROP, REJECT
-from ..model.values import network_ranges
+from ..model.values import NO_CLIENTS, network_ranges
 from .affected import AffectedDestinations, Destination
 from .frontends import has_proxy_rules
 from .other_programs import OtherPrograms, foreign_rules, is_own_chain
 from .shapes import FEWEST_DESTINATIONS, Shapes
 from .traffic import RulesChange
 
-#: No client has or reaches such an address. Firewalls drop them against forged packets.
-NO_CLIENTS = {IPV4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"),
-              IPV6: ("::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8")}
 _OWN_TABLES = ("kube-proxy", "calico", OWN_TABLE)
 #: Work in proportion to the number of frontends is expected.
 _STEPS_PER_TRACE = 5_000

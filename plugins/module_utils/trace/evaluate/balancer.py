@@ -97,3 +97,5 @@ class Balancer:
             else:
                 yield from translate_destination(one.after(step._replace(effect=DNAT))._replace(by_ipvs=True),
                                                  network_ranges(address), single(port) if port else ())
+            if branch.is_sample and one.share < branch.share:
+                return

@@ -117,6 +117,8 @@ class Branch(NamedTuple):
     output_interface: Ranges = ()
     #: A decision diagram that selects some of the packets, as they were sent. None for all. See ``summaries.py``.
     within: Any = None
+    #: True if each random decision takes only its first choice. ``share`` still tells whether there was one.
+    is_sample: bool = False
 
     @property
     def is_tracked(self) -> bool:

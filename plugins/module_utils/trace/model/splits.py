@@ -65,8 +65,13 @@ def decided(branch: Branch, matches: object) -> Parts:
 
 def at_random(share: float) -> Split:
     """Match a share of the connections."""
-    return lambda branch: (branch._replace(share=branch.share * share) if share > 0 else None,
-                           branch._replace(share=branch.share * (1 - share)) if share < 1 else None)
+    def split(branch: Branch) -> Parts:
+        matching = branch._replace(share=branch.share * share) if share > 0 else None
+        if share >= 1 or (matching and branch.is_sample):
+            return matching, None
+        return matching, branch._replace(share=branch.share * (1 - share))
+
+    return split
 
 
 def split_all(branch: Branch, splits: Iterable[Split]) -> tuple[Branch | None, list[Branch]]:

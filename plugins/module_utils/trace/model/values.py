@@ -91,6 +91,9 @@ def address_and_port(text: str) -> tuple[Ranges, Ranges]:
 
 LOOPBACK = {IPV4: network_ranges("127.0.0.0/8"), IPV6: network_ranges("::1")}
 MULTICAST = {IPV4: network_ranges("224.0.0.0/4"), IPV6: network_ranges("ff00::/8")}
+#: No client has or reaches such an address. Firewalls drop them against forged packets.
+NO_CLIENTS = {IPV4: ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"),
+              IPV6: ("::/96", "::ffff:0:0/96", "fe80::/10", "ff00::/8")}
 #: Linux takes the ports of clients from this range by default.
 CLIENT_PORTS = (32768, 61000)
 #: One of them. If a trace left the port open, each rule that closes a port could match the reply.

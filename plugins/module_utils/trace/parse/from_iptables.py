@@ -33,7 +33,7 @@ _STATELESS_MATCHES = frozenset({"comment", "tcp", "udp", "sctp", "multiport", "i
 _MAPPED = re.compile(r"(?<!\S)(! |)-([sd]) (?=::ffff:\d+\.)")
 _single_destination = re.compile(r"-d ([0-9a-f.:]+)/(?:32|128) ").match
 _single_port = re.compile(r'(?:-d \S+ )?-p \w+ (?:-m comment --comment (?:"[^"\\]*"|[^\s"]+) )?'
-                          r"-m (?:tcp|udp|sctp) --dport ([1-9]\d*) ").match
+                          r"(?:-m addrtype --dst-type LOCAL )?-m (?:tcp|udp|sctp) --dport ([1-9]\d*) ").match
 ipsets_in = re.compile(r"--match-set (\S+)").findall
 
 

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
+from itertools import islice
 
 from ..model.limits import check_branches
 from ..model.packets import DESTINATION, DESTINATION_PORT, IN_INTERFACE, OUT_INTERFACE, SOURCE, SOURCE_PORT, Branch
@@ -71,8 +72,11 @@ class Lookup:
             f"{key.text} {{ {', '.join(list(self.elements)[:_LARGE_SET])} }}")
 
     def _choose(self, branch: Branch) -> tuple[list[tuple[str, Branch]], list[Branch]]:
-        parts = [(element, self._conditions(element)[0](branch)[0]) for element in self.elements]
-        found = [(element, part) for element, part in parts if part is not None]
+        parts = ((element, self._conditions(element)[0](branch)[0]) for element in self.elements)
+        found = list(islice(((element, part) for element, part in parts if part is not None),
+                            1 if branch.is_sample else None))
+        if found and branch.is_sample:
+            return found, []
         rest = branch.share - sum(part.share for _element, part in found)
         return found, [branch._replace(share=rest)] if rest > branch.share / 1e6 else []
 
