@@ -185,7 +185,7 @@ def test_the_ways_that_a_replacement_of_kube_proxy_serves_are_unknown():
     served = service(type="NodePort", ports=[{"port": 80, "nodePort": 30080}])
     with node() as host, host.listen("0.0.0.0", 22):
         host.add_interface("eth0", ["192.0.2.11/24"])
-        host.ip("link", "add", "cilium_host", "type", "dummy")
+        host.add_interface("cilium_host", [])
         rows = host._in_namespace(lambda: Exposure(KernelState(read_only=True), "ipv4", INSIDE, {}, [served]).rows())
     assert [(port_text(row), row.way.kind) for row in rows if row.open_to is None] == [
         ("30080/tcp", WayKind.NODE_PORT), ("any", WayKind.UNKNOWN), ("any", WayKind.ROUTED)]
