@@ -13,13 +13,13 @@
     - name: Wait for the service nodenet-pods
       ansible.builtin.include_tasks: ../shared/tasks/wait_for_healing.yml
 
-    - name: Check that the module refuses to open ports
+    - name: Check that the module refuses to keep an allowed client out
       metal.nodenet.ingress_filter:
         cluster: "{{ scenario_directory }}/../egress_nat/files/cluster.yml"
         entries: "{{ ingress_entries }}"
         node_name: "{{ inventory_hostname }}"
       register: refused
-      failed_when: "'the edit lets in' not in refused.msg | default('')"
+      failed_when: "'the edit takes the access of' not in refused.msg | default('')"
 
     - name: Apply
       ansible.builtin.import_tasks: tasks/apply.yml

@@ -17,6 +17,7 @@ from ..module_utils.runs.internal_options import packed
 from ..plugin_utils.change.journal.written import note_own_task
 from ..plugin_utils.change.look.clearance import stop_in_later_play
 from ..plugin_utils.change.look.connection import server_of
+from ..plugin_utils.change.role.api_route import with_api_route
 from ..plugin_utils.change.role.earlier_tasks import EarlierTasks
 from ..plugin_utils.change.role.loop_items import loop_options
 from ..plugin_utils.change.role.scenario_tasks import run_and_note
@@ -114,6 +115,7 @@ class ActionModule(ActionBase):
         # A removal can take the entries of a role, but ingress entries and Services are removed without a question.
         is_judged = state == "present" or (state == "absent" and module not in (INGRESS_MODULE, KUBE_PROXY))
         if values.get("refuse", True) and is_judged:
-            values["default_refusal"] = {"connection": server_of(self, variables),
+            server = with_api_route(server_of(self, variables), [module], variables)
+            values["default_refusal"] = {"connection": server,
                                          "remembers": boolean(values.get("remember"), strict=False)}
         return options._replace(values=values)

@@ -161,6 +161,14 @@ ingress_edits:
   type: list
   elements: dict
   version_added: 0.15.0
+exposure_changes:
+  description: The ways in that more or fewer clients outside the cluster reach. An item has C(change), which is
+    V(OPENS) or V(CLOSES), C(address), C(port), C(leads_to), C(addresses_before) and C(addresses_after), which are null
+    for everybody, and in C(others) the open ways to the same pods.
+  returned: in check mode, if a way in changes
+  type: list
+  elements: dict
+  version_added: 0.16.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode

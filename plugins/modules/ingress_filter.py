@@ -19,8 +19,8 @@ description:
     after a reboot, unless the role C(metal.nodenet.node) writes them from C(node_ingress).
   - The rules are one chain in the nftables table C(nodenet), before all translations, but not before eBPF programs.
     They only drop, so they open nothing that another program closes. The module also works beside kube-proxy and Felix.
-  - A task that lets more clients in, or that removes an entry from its list, fails unless it has O(refuse=[]). One that
-    would lock Ansible out always fails.
+  - Unless it has O(refuse=[]), a task fails if it keeps out a client that is connected or was allowed, lets in more
+    than four small networks, or adds an entry that protects nothing. One that would lock Ansible out always fails.
   - The manual has the details, in C(docs/modules/ingress_filter.md).
 notes:
   - The task installs the node agent in O(state_dir), and starts the service C(nodenet-pods). That restores the rules

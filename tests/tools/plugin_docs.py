@@ -125,7 +125,8 @@ def _modules() -> Iterator[tuple[Path, str]]:
 def all_returns(module: str) -> dict[str, Any]:
     """Return the whole documentation of a rule module's return values."""
     values = yaml.safe_load(ModuleDocFragment.RETURN)
-    only_of = {"entry_effects": _WITH_ENTRIES, "ingress_edits": ["ingress_filter"]}
+    only_of = {"entry_effects": _WITH_ENTRIES, "ingress_edits": ["ingress_filter"],
+               "exposure_changes": ["ingress_filter", "kube_nat_chains", "floating_ip"]}
     first = Version(re.search(r"(?m)^version_added: (.*)", (TOP / f"plugins/modules/{module}.py").read_text())[1])
     for value in values.values():
         if Version(value.get("version_added", "999")) <= first:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import cast
 
 from ..finding import BROKEN, Code
-from ..ingress.edits import IngressEdit
+from ..ingress.filter_change import FilterChange
 from ..reconcile.context import RunContext
 from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.result import RunResult
@@ -22,7 +22,7 @@ PORT_OPEN = Code(
 def with_open_ports(result: RunResult, context: RunContext) -> RunResult:
     """Return the result of the comparison, and add a finding to the context if clients get in against the entries."""
     if result.changed and result.plans:
-        edit = IngressEdit(context.node, cast(OwnTablePlan, result.plans[0]).tables, {})
+        edit = FilterChange(context.node, cast(OwnTablePlan, result.plans[0]).tables, {})
         if entries := edit.closing_entries():
             context.warnings.append(PORT_OPEN.finding(
                 "the ports of these ingress entries are open to other clients", entries, module="ingress_filter"))

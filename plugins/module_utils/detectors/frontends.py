@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import hashlib
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from ipaddress import ip_address
+from typing import Any
 
 from ..harms.cause import Cause
 from ..harms.harm import Harm, HarmKind, Risk
@@ -16,19 +18,25 @@ from ..messages import one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.ipvs import join_port
 from ..netfilter.kernel.conntrack import list_flows
+from ..netfilter.model import FAMILIES
+from ..netfilter.rules.addresses import family_of
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import DataplanePlan
 from ..reconcile.traffic import with_surroundings
 from ..reconcile.whole_run import JointChange
 from ..trace.compare.affected import AffectedDestinations
 from ..trace.compare.blocked_clients import new_bypasses
+from ..trace.compare.effects import OF_SOURCES, Effect
 from ..trace.compare.frontends import cluster_ips, has_own_rule, has_proxy_rules, service_addresses
 from ..trace.compare.traffic import RulesChange
 from ..trace.model.describe import describe_protocol
-from ..trace.model.ranges import contains, only, subtract, union
+from ..trace.model.ranges import Ranges, contains, only, subtract, union
+from ..trace.model.values import address_number
 
 #: The modules that have frontends, each with the nftables tables that it must know whole.
 TABLES_OF_FRONTENDS = {"kube_nat_chains": ("kube-proxy",), "floating_ip": ("kube-proxy", "calico")}
+#: The effects that can change who gets to a way in.
+_OF_WAYS = frozenset(Effect) - {Effect.ENDPOINTS, Effect.AFFINITY, *OF_SOURCES}
 _SUBJECT = HarmKind.BLOCKED_CLIENTS.value
 _REMEDY = "To keep them out, give these ports an entry in node_ingress"
 
@@ -53,6 +61,32 @@ def frontend_harms(module: str, plans: Sequence[DataplanePlan], context: RunCont
         harms.append(Harm(HarmKind.BLOCKED_CLIENTS, _SUBJECT, "it is unknown which clients the new frontends get: "
                           f"{one_line(error)}", None, Risk.UNKNOWN))
     return harms
+
+
+def changed_ports(module: str, traffic: Mapping[str, Any], plans: Sequence[DataplanePlan]) -> dict[str, set[int]]:
+    """Return the ports at which other clients may get through, in each family in which a way in can change."""
+    if module not in TABLES_OF_FRONTENDS or (traffic["complete"] and _OF_WAYS.isdisjoint(traffic["effects"])):
+        return {}
+    listed = [*traffic["changes"], *traffic.get("unlisted", ())]
+    changes = [change for change in listed if not _OF_WAYS.isdisjoint(change["effects"])]
+    ports: dict[str, set[int]] = {}
+    if not traffic["complete"] or traffic["count"] > len(listed):
+        ports = {family: set() for family in FAMILIES}
+    elif all(change.get("addresses") for change in changes):
+        changes = _beyond_cluster_ips(changes, plans)
+    for change in changes:
+        ports.setdefault(change["family"], set()).add(change.get("port", 0))
+    return ports
+
+
+def _beyond_cluster_ips(changes: list[dict[str, Any]], plans: Sequence[DataplanePlan]) -> list[dict[str, Any]]:
+    """Leave out the changes that concern only cluster IPs."""
+    inner: Ranges = ()
+    with suppress(NetfilterError):
+        inner = union(cluster_ips(rules) for plan in plans for change in plan.rules_changes()
+                      for rules in (change.before, change.after))
+    return [change for change in changes
+            if not all(family_of(text) and contains(inner, address_number(text)) for text in change["addresses"])]
 
 
 def _admitted_clients(change: RulesChange) -> Iterator[Harm]:

@@ -20,7 +20,7 @@ from ..agent.commit_confirm.steps import RollbackStep
 from ..agent.commit_confirm.tables import TableStep
 from ..felix.names import TABLE as CALICO_TABLE
 from ..harms.harm import ANSIBLE_PORT, Harm, HarmKind, Risk
-from ..ingress.edits import IngressEdit
+from ..ingress.filter_change import FilterChange
 from ..kube_proxy.iptables.chain_names import port_name_in
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.names import service_in
@@ -70,7 +70,7 @@ def _of_plan(plan: RunPlan, node: NodeState, connection: Mapping[str, Any]) -> l
     if isinstance(plan, OwnTablePlan) and plan.module == INGRESS_MODULE:
         # Unlike a write, an undo cannot be corrected, so a name must be able to accept this.
         return [harm._replace(subject=ANSIBLE_PORT)
-                for harm in ingress_lockouts(IngressEdit(node, plan.tables, {}), node, connection)]
+                for harm in ingress_lockouts(FilterChange(node, plan.tables, {}), node, connection)]
     return find_lockouts(cache(lambda: list(plan.rules_changes())), plan.service_of, node, connection)
 
 

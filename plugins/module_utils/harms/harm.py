@@ -55,9 +55,14 @@ class HarmKind(TextEnum):
     DROPPED = "dropped entry"
     #: A user's task removes an entry that a role has written.
     TAKEN_FROM_ROLE = "taken from the role"
-    #: An edit of an ingress entry lets more clients in, or keeps out one that has a tracked connection.
+    #: More clients reach the ports of an ingress entry, or an entry keeps out one that must get in.
     OPENED = "opened ports"
     KEPT_OUT = "clients kept out"
+    #: A new ingress entry has no way in, or earlier entries have all its ports.
+    IDLE_ENTRY = "idle entry"
+    HIDDEN_ENTRY = "hidden entry"
+    #: A network without new pods begins to count as inside the cluster, or one with pods ceases to.
+    INSIDE = "inside the cluster"
     #: The values of these three are also their subjects. The last one closes node ports on localhost that are in use.
     OLDER = "older-objects"
     BLOCKED_CLIENTS = "blocked-clients"

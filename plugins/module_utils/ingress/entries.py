@@ -39,6 +39,16 @@ class IngressEntry(NamedTuple):
     destination: str
     #: In each family that it has.
     rules: Mapping[str, IngressRule]
+    #: Those of ``allow``. The rules join the ones that touch each other.
+    networks: Sequence[Network]
+
+
+class _Clients(NamedTuple):
+    """The key ``allow``."""
+
+    #: ``IngressRule.allow`` by family.
+    elements: Mapping[str, tuple[str, ...]]
+    networks: Sequence[Network]
 
 
 def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list[IngressEntry]:
@@ -46,7 +56,7 @@ def read_entries(raws: Iterable[Mapping[str, Any]], warnings: list[str]) -> list
     entries: list[IngressEntry] = []
     by_name: dict[str, IngressEntry] = {}
     # Entries often share one long list.
-    clients: dict[tuple[str, ...], Mapping[str, tuple[str, ...]]] = {}
+    clients: dict[tuple[str, ...], _Clients] = {}
     for index, raw in enumerate(raws):
         item = FieldReader(f"entries[{index}]", raw, warnings)
         if raw.get("allow") is None:
@@ -90,8 +100,7 @@ def rules_in_family(entries: Iterable[IngressEntry], family: str) -> list[Ingres
     return list(rules.values())
 
 
-def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any],
-                clients: Mapping[str, tuple[str, ...]]) -> IngressEntry:
+def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any], clients: _Clients) -> IngressEntry:
     if not raw.get("ports"):
         raise item.error("ports", raw.get("ports"), "names no port. For all ports of TCP, give 1-65535")
     ranges = read_ports(item, raw["ports"])
@@ -107,8 +116,9 @@ def _read_entry(item: FieldReader, place: str, raw: Mapping[str, Any],
     elif not (isinstance(name, str) and _is_name(name)):
         raise item.error("name", name, "is no name. Give at most 63 letters, digits and characters of _./:-, and begin "
                          "with a letter or a digit")
-    return IngressEntry(place, name, destination, {family: IngressRule(name, address, ports, clients[family])
-                                                   for family in ([network.family] if network else FAMILIES)})
+    rules = {family: IngressRule(name, address, ports, clients.elements[family])
+             for family in ([network.family] if network else FAMILIES)}
+    return IngressEntry(place, name, destination, rules, clients.networks)
 
 
 def _destination(network: Network | None, ranges: Sequence[PortRange]) -> str:
@@ -122,13 +132,14 @@ def _destination(network: Network | None, ranges: Sequence[PortRange]) -> str:
 
 # A review reads the old and the new list several times each.
 @lru_cache(maxsize=4096)
-def _read_clients(place: str, texts: tuple[str, ...]) -> tuple[Mapping[str, tuple[str, ...]], Sequence[str]]:
-    """Return ``IngressRule.allow`` by family, and the warnings."""
+def _read_clients(place: str, texts: tuple[str, ...]) -> tuple[_Clients, Sequence[str]]:
+    """Return the clients, and the warnings."""
     warnings: list[str] = []
     item = FieldReader(place, {}, warnings)
     networks = [read_network(item, f"allow[{index}]", text, or_address=True) for index, text in enumerate(texts)
                 if text not in _ALL_ADDRESSES]
     clients = {family: clients_of([network.text for network in networks if network.family == family])
                for family in FAMILIES}
-    return {**clients, **{family: (EVERYBODY,) for text, family in _ALL_ADDRESSES.items()
-                          if text in texts or clients[family] == (text,)}}, warnings
+    clients.update({family: (EVERYBODY,) for text, family in _ALL_ADDRESSES.items()
+                    if text in texts or clients[family] == (text,)})
+    return _Clients(clients, networks), warnings

@@ -32,7 +32,7 @@ from ..node_state.state import NodeState
 from ..runtime_files import read_runtime_file, write_runtime_file
 from ..trace.compare.admission import port_key
 from ..trace.model.values import address_number
-from .edits import admission_of
+from .filter_change import admission_of
 
 _RECORD = "ingress-connections-{}"
 

@@ -26,10 +26,10 @@ from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.own_table.dataplane import OwnTableDataplane, OwnTablePlan
 from ..reconcile.result import RunResult
-from ..trace.compare.admission import Admission, meetings
+from ..trace.compare.admission import Admission, regions
 from .entries import IngressEntry, read_entries, refuse_zeros, rules_in_family
 from .intruders import end_intruders
-from .options import IngressOptions
+from .options import FilterInput, IngressOptions
 
 
 def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
@@ -47,7 +47,8 @@ def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunC
     warnings += _left_open(entries, families, context.node)
     return OwnTableDataplane(
         INGRESS_MODULE, lambda family: render_part(family, rules_in_family(entries, family), *inside.in_family(family)),
-        warnings, corrects_sources=False, unseen_nodes=options.early_sources)
+        warnings, corrects_sources=False, unseen_nodes=options.early_sources,
+        made_of=FilterInput(options, entries, objects, inside))
 
 
 def _end_intruders(context: RunContext, result: RunResult) -> RunResult:
@@ -64,7 +65,7 @@ def _ignored(entries: Sequence[IngressEntry], families: Sequence[str]) -> Iterat
     deciding: set[str] = set()
     for family in families:
         gates = Admission(rules_in_family(entries, family), ())
-        deciding.update(meeting.after.name for meeting in meetings(Admission((), ()), gates))
+        deciding.update(region.gates[0].name for region in regions([gates]))
     first: dict[str, IngressEntry] = {}
     for entry in entries:
         if entry.rules.keys().isdisjoint(families):

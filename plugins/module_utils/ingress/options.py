@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, NamedTuple
 
-from ..cluster.inside import FoundInside
+from ..cluster.inside import ClusterAddresses, FoundInside
 from ..cluster.pod_sources import PodSources
 from ..option_table import option
 from ..reconcile.states import ModuleOptions
+from .entries import IngressEntry
 
 
 @dataclass(frozen=True)
@@ -39,3 +40,12 @@ class IngressOptions(ModuleOptions):
     def with_kept(self, kept: Mapping[str, Any]) -> IngressOptions:
         """Return a copy with what the last run has found to be inside the cluster."""
         return replace(self, inside=FoundInside.from_kept(kept), sources=PodSources.from_kept(kept))
+
+
+class FilterInput(NamedTuple):
+    """What a plan was made of. Its review needs more than the rules show."""
+
+    options: IngressOptions
+    entries: Sequence[IngressEntry] = ()
+    objects: Sequence[Any] = ()
+    inside: ClusterAddresses = ClusterAddresses()

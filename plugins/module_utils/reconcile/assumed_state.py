@@ -51,6 +51,12 @@ class AfterPlans(NodeState):
             state._add(plan)
         return state
 
+    def with_table(self: _State, family: str, name: str, table: NftTable | None) -> _State:
+        """Return the state with another table of nftables; None removes it."""
+        state = self.after(())
+        state._tables[NFT_FAMILIES[family], name] = table
+        return state
+
     def _add(self, plan: DataplanePlan) -> None:
         if isinstance(plan, IptablesPlan):
             for change in filter(None, plan.changes):

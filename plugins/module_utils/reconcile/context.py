@@ -114,7 +114,7 @@ class RunContext:
         self.taken_from_role: Collection[str] = ()
         #: If a role asks for it, ``detect`` puts here what the node tells new nodes about kube-proxy's options.
         self.offer: dict[str, Any] = {}
-        #: The fields of the result about the harms of the plan, and the edits of ingress entries.
+        #: The fields of the result about the harms of the plan.
         self.reviewed: dict[str, Any] = {}
         self._rules: list[CurrentRules] | None = None
 

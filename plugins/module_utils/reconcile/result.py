@@ -45,6 +45,8 @@ NAMED_PODS, SHA256_BESIDE_PODS = "nodenet_named_pods", "nodenet_sha256_beside_po
 STARTS_POD_SERVICE = "nodenet_starts_pod_service"
 #: Of ``ingress_filter``: its ``EntryEdit`` as dictionaries, and the addresses of the nodes that begin to get in.
 INGRESS_EDITS, JOINING_NODES = "ingress_edits", "nodenet_joining_nodes"
+#: The ways in that more or fewer clients reach; see ``harms/ways.py``.
+EXPOSURE_CHANGES = "exposure_changes"
 #: ``RunResult.older_objects``, and ``RunResult.last_stamp``, from which the controller computes them.
 OLDER_OBJECTS, LAST_STAMP = "nodenet_older_objects", "nodenet_last_stamp"
 #: The result of :func:`edits_in`.

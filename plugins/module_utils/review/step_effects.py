@@ -22,6 +22,7 @@ from ..runs.module_run import validated_run
 from ..runs.steps import FAILED, StepResult, StepsRun
 from ..runs.stored_steps import Step
 from ..system.localnet_options import AFTER_RULES, ALONE, BEFORE_RULES
+from .changed_ways import add_changed_ways
 from .service_writer import note_writer_change
 
 
@@ -104,10 +105,13 @@ def find_cut_bridges(run: StepsRun) -> None:
 def _complete(run: StepsRun, outlook: StepResult | None) -> None:
     edits = edits_in(run.results)
     for module, result in run.open_results.items():
+        if not result.result.differences:
+            continue
         traffic = traffic_of_module(outlook, module) if outlook and module in edits else None
         completed, is_error = outcome_of(partial(result.complete, module, traffic,
                                                  run.open_results.get(INGRESS_MODULE)), {})
         run.results[module] = {**completed, **FAILED} if is_error else completed
+    add_changed_ways(run)
 
 
 def _outlook_of_one(run: StepsRun, name: str, modules: Sequence[Step], request: Mapping[str, Any]) -> StepResult | None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
@@ -45,6 +45,7 @@ from .module_exit import WARNINGS, outcome_of
 from .rule_modules import definition_of
 
 if TYPE_CHECKING:
+    from ..reconcile.own_table.dataplane import OwnTablePlan
     from ..trace.compare.rows import ComparedRows
 
 #: Only in the result of a step: see ``Detection.origins``.
@@ -156,7 +157,6 @@ def run_once(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]
         if open_results is None:
             effects = _entry_effects(definition.name, result, context)
         context.warnings += _side_effects(definition.name, result, context)
-        context.reviewed = _ingress_fields(definition.name, result, context)
         add_harms(context.reviewed, harms)
         if options.state == "absent" and params.get("services"):
             from ..kube_proxy.unnamed_services import unnamed_removals
@@ -169,7 +169,9 @@ def run_once(definition: ModuleDefinition[ModuleOptions], params: dict[str, Any]
     if open_results is not None:
         result = _as_step(definition, options, result, context, open_results)
         effects = {ORIGINS: result.origins} if definition.has_services else {}
-    return {**_as_json(definition.name, result, options), **effects, **_controller_fields(context)}
+    fields = _as_json(definition.name, result, options)
+    ways = _changed_ways(definition.name, result, fields, context) if open_results is None else {}
+    return {**fields, **effects, **ways, **_controller_fields(context)}
 
 
 def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions, result: RunResult,
@@ -182,7 +184,7 @@ def _as_step(definition: ModuleDefinition[ModuleOptions], options: ModuleOptions
         from ..detectors.dropped_entries import dropped_entries
 
         context.node.facts[DROPPED] = dropped_entries(definition.name, options, context.node)
-    if result.differences:
+    if result.differences or _is_filter_edit(definition.name, result, context):
         open_results[definition.name] = OpenResult(result, context)
     return result
 
@@ -197,15 +199,30 @@ def _check_plan(module: str, harms: list[Harm], plan: RunPlan, context: RunConte
         harms[:] = check_plan(module, plan, context)
 
 
-def _ingress_fields(module: str, result: RunResult, context: RunContext) -> dict[str, Any]:
+def _is_filter_edit(module: str, result: RunResult, context: RunContext) -> bool:
     """After a flush, an edit can change only the stored list."""
     is_edit = context.options.check_mode and result.plans and (result.changed or result.remembered)
-    if module != INGRESS_MODULE or not is_edit:
-        return {}
-    from ..detectors.ingress import reviewed_fields
+    return module == INGRESS_MODULE and bool(is_edit)
 
-    with context.timer.phase("traffic"):
-        return reviewed_fields(result.plans[0], context)
+
+def _changed_ways(module: str, result: RunResult, fields: Mapping[str, Any], context: RunContext) -> dict[str, Any]:
+    """Return the fields about the ways in for the check of a single task. A role reviews all modules at once."""
+    is_of_filter, ports, options = _is_filter_edit(module, result, context), {}, context.options
+    has_gate = options.refuse is not None or options.default_refusal is not None
+    if fields.get("traffic") and has_gate and options.check_mode and not options.saves:
+        from ..detectors.frontends import changed_ports
+
+        ports = changed_ports(module, fields["traffic"], result.plans)
+    if not (ports or is_of_filter):
+        return {}
+    from ..detectors.way_review import WayReview, unknown_ways
+
+    try:
+        if is_of_filter:
+            return WayReview(context, cast("OwnTablePlan", result.plans[0])).fields()
+        return WayReview(context, None, result.plans, ports).fields()
+    except NetfilterError as error:
+        return unknown_ways(error, is_of_filter)
 
 
 def _side_effects(module: str, result: RunResult, context: RunContext) -> list[str]:

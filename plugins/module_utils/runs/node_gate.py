@@ -11,12 +11,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cache
+from typing import cast
 
 from ..detectors.answered_addresses import answered_addresses
 from ..detectors.blocked_pods import blocked_pods
 from ..detectors.entry_losses import entry_losses
 from ..detectors.frontends import frontend_harms
-from ..detectors.ingress import edit_of, ingress_lockouts
+from ..detectors.ingress import change_of, has_other_entries, ingress_lockouts
 from ..detectors.lockout import find_lockouts, lockout_text
 from ..detectors.node_pools import pooled_by_task
 from ..harms.cause import Cause
@@ -28,6 +29,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import INGRESS_MODULE
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import RunPlan
+from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.traffic import ALL_DESTINATIONS, traffic_on
 from ..trace.compare.effects import LOSSES
 from .refusal_text import refusal_text
@@ -62,12 +64,14 @@ def _lockouts_of_step(plan: RunPlan, context: RunContext) -> list[Harm]:
 
 
 def _of_filter(plan: RunPlan, context: RunContext, gate: Gate) -> Iterator[Harm]:
-    options, edit = context.options, edit_of(plan, context)
-    yield from ingress_lockouts(edit, context.node,
+    options = context.options
+    yield from ingress_lockouts(change_of(plan, context), context.node,
                                 options.keep_reachable or (options.default_refusal or {}).get("connection"))
-    if gate.refused and not context.has_verdict:
-        yield from edit.openings()
-        yield from edit.losses() if gate.has_own_effects else ()
+    if gate.refused and not context.has_verdict and (plan or has_other_entries(plan, context)):
+        # A run without changes does not compute the ways in.
+        from ..detectors.way_review import WayReview
+
+        yield from WayReview(context, cast(OwnTablePlan, plan)).harms
     if plan and gate.has_own_effects:
         yield from _of_connections(plan, context, gate)
 

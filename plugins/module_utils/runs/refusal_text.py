@@ -20,7 +20,8 @@ _MAX_TEXTS = 3
 _OF_TASK = "Nothing was written. If this is intended, give the task refuse: []"
 #: What the subject is, for the kinds whose reason does not name it.
 _SUBJECTS = {HarmKind.OPENED: "ingress entry", HarmKind.KEPT_OUT: "ingress entry", HarmKind.LOST_EFFECT: "entry",
-             HarmKind.MAPPING_KEY: "floating IP", HarmKind.EXTERNAL_IP: "Service"}
+             HarmKind.MAPPING_KEY: "floating IP", HarmKind.EXTERNAL_IP: "Service",
+             HarmKind.IDLE_ENTRY: "ingress entry", HarmKind.HIDDEN_ENTRY: "ingress entry", HarmKind.INSIDE: "network"}
 
 
 def refusal_text(refused: Sequence[Harm], gate: Gate, options: RunOptions) -> str:

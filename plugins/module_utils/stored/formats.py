@@ -157,8 +157,9 @@ CLUSTER_EXPORT = Format("export", [dict], key="nodenet_export")
 #: Version 13 has ``end_states`` instead of ``host`` in the pins, and adds ``input``.
 #: Version 14 adds ``snapshot.objects_sha256``.
 #: Version 15 adds ``beside_pods`` to the pins.
+#: Version 16 adds ``exposure``.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}, lambda old: {**old, "changes": []},
-                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict, dict, dict],
+                       _with_losses_by_host, dict, dict, dict, dict, dict, dict, dict, dict, dict, dict, dict],
               key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 #: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.

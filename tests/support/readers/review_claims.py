@@ -43,7 +43,7 @@ class ReviewClaims:
             r"removed(?:; clients fail)?|connections are \w+ instead of \w+)": self._closed,
             r"the packets of its pods are \w+ by the blocked range (.*)": self._closed,
             r"(.*): connections are no longer blocked": self._unblocked,
-            r"new connections of (.*) to (\d+)/tcp are dropped": self._kept_out,
+            r"the edit takes the access of (.*) to (\d+)/tcp": self._kept_out,
             r"it keeps out clients that use its ports: (.*)": self._users_kept_out,
             r"the edit lets in (.*) to (\d+)/tcp": self._let_in,
             r"forwarded traffic to it is \w+, so .* fail": self._blocked,

@@ -15,7 +15,8 @@ _PLUGINS = Path(__file__).parents[3] / "plugins"
 #: The borders at which a run loads only the code that it needs. On a node, that code is in memory.
 _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modules/node_audit.py",
                    "filter/_api_access.py", "plugin_utils/common/bundles/contents.py",
-                   "plugin_utils/common/bundles/layouts.py", "plugin_utils/diagnose/audit/expectations.py", *(
+                   "plugin_utils/common/bundles/layouts.py", "plugin_utils/diagnose/audit/expectations.py",
+                   "plugin_utils/change/role/api_route.py", *(
     f"module_utils/{path}.py" for path in (
         "commands/cli", "runs/rule_modules", "runs/module_run", "commands/steps", "agent/healing/heal",
         "agent/healing/markers", "reconcile/context", "reconcile/node_rules", "reconcile/run", "reconcile/traffic",
@@ -31,7 +32,7 @@ _IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "modul
         "commands/commit_guard",
         "commands/node_agent", "commands/resident", "expectations/trials/sending", "cluster/fields",
         "expectations/expectation", "agent/commit_confirm/guard", "agent/commit_confirm/unattended",
-        "runs/steps", "review/step_effects"))}
+        "runs/steps", "review/step_effects", "review/changed_ways", "runs/node_gate"))}
 
 
 def test_imports_are_relative_and_rarely_in_functions():

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from ...announcements.giving_way import GivingWay
 from ...felix.floating_ips.chains import mappings_in, stale_flows_between
-from ...ingress.edits import IngressEdit
+from ...ingress.filter_change import FilterChange
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.conntrack import FlowSelector
@@ -152,7 +152,7 @@ def plan_ingress(node: NodeState, texts: Mapping[str, str | None]) -> OwnPartSte
     """Return the step for ``ingress_filter``. If it opens a port, the Services and floating IPs of the run go first."""
     dataplane = OwnTableDataplane(INGRESS_MODULE, parts_in(texts, INGRESS_MODULE).get, corrects_sources=False)
     plan = dataplane.plan(_context(node))
-    return OwnPartStep(dataplane, plan, [], is_early=not (plan and IngressEdit(node, plan.tables, {}).openings()))
+    return OwnPartStep(dataplane, plan, [], is_early=not (plan and FilterChange(node, plan.tables, {}).lets_more_in))
 
 
 def plan_open_filter() -> OwnPartStep:

@@ -85,6 +85,8 @@ class OwnTableDataplane:
     corrects_sources: bool = True
     #: In a check of ``ingress_filter``: the addresses that count as missing in its set of nodes.
     unseen_nodes: Collection[str] = ()
+    #: The module's input, for the review of its plans.
+    made_of: Any = None
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""
@@ -126,7 +128,7 @@ class OwnTableDataplane:
                     current = with_filter_nodes(current, (), self.unseen_nodes)
                 states.append(TableState(_PartTool(nft, family, self.module, node.generation()), current,
                                          with_part(current, self.module, part)))
-        return OwnTablePlan(self.module, states, self._whole_table(), context, self.address_names)
+        return OwnTablePlan(self.module, states, self._whole_table(), context, self.address_names, self.made_of)
 
     def _whole_table(self) -> NftablesDataplane:
         return NftablesDataplane(TABLE, lambda family, _current: self.desired(family) or EMPTY_TABLE, _may_stay,
@@ -145,9 +147,9 @@ class OwnTablePlan(NftablesPlan):
     """Implements :class:`DataplanePlan`. The node answers for an address only while it has the rules for it."""
 
     def __init__(self, module: str, states: Sequence[TableState], dataplane: NftablesDataplane,
-                 context: RunContext, address_names: _AddressNames) -> None:
+                 context: RunContext, address_names: _AddressNames, made_of: Any = None) -> None:
         super().__init__(states, dataplane, context)
-        self.module, self._address_names = module, address_names
+        self.module, self._address_names, self.made_of = module, address_names, made_of
         self.announcements = AnnouncementPlan(
             context.node, self._announced(module, is_after=True), list(self.tables), context.warn_instead_of_refusing(),
             context.giving_way, self._may_end(context.node))

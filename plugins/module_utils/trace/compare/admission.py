@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Which clients the entries of ``ingress_filter`` let in, in one family.
 
-The chain only drops, and looks only at the two ends of a connection. So the order of the entries alone decides, and no
-trace is needed. The work grows with the number of entries, and not with that of Services.
+The chain only drops, and looks only at the two ends of a connection. So the order of the entries alone says which one
+decides. The work grows with the number of entries, and not with that of Services.
 """
 
 from __future__ import annotations
@@ -19,8 +19,9 @@ from ..model.ranges import ANY, Ranges, RangesIndex, contains, intersect, interv
 from ..model.values import address_range, number_range, protocol_number
 
 #: Stands for the addresses that a node does not have yet. No host has the address 0.
-_FUTURE_ADDRESSES = single(0)
+FUTURE_ADDRESSES = single(0)
 _PORT_BITS = 16
+_ALL_KEYS = (0, 256 << _PORT_BITS)
 
 
 class Gate(NamedTuple):
@@ -42,6 +43,11 @@ def port_key(protocol: int, port: int) -> int:
     return protocol << _PORT_BITS | port
 
 
+def port_keys(protocol: str, ports: Ranges) -> Ranges:
+    """Return these numbers for some ports of a protocol."""
+    return tuple(port_key(protocol_number(protocol), 0) + border for border in ports)
+
+
 def ports_by_protocol(keys: Ranges) -> Iterator[tuple[int, Ranges]]:
     """Yield the protocol and the ports of each interval of such numbers."""
     for first, end in intervals(keys):
@@ -54,7 +60,7 @@ class Admission:
 
     def __init__(self, rules: Sequence[IngressRule], local: Ranges, inside: Ranges = ()) -> None:
         """``local``: the node's addresses. ``inside``: those of pods and nodes, which always get in."""
-        own = union([local, _FUTURE_ADDRESSES])
+        own = union([local, FUTURE_ADDRESSES])
         clients = lru_cache(maxsize=None)(lambda texts: ANY if EVERYBODY in texts else union(map(address_range, texts)))
         self.gates = [Gate(rule.name, address_range(rule.address) if rule.address else own, _keys(rule),
                            clients(rule.allow)) for rule in rules]
@@ -81,29 +87,31 @@ class Admission:
         return "" if contains(gate.clients, client) else gate.name
 
 
-class Meeting(NamedTuple):
-    """Destinations about which one entry decides before an edit, and one after it."""
+class Region(NamedTuple):
+    """Destinations about which one entry decides on each side of a change."""
 
-    before: Gate
-    after: Gate
+    gates: tuple[Gate, ...]
+    addresses: Ranges
     ports: Ranges
 
 
-def meetings(before: Admission, after: Admission) -> list[Meeting]:
-    """Return all destinations about which an entry decides on either side."""
-    borders = sorted({border for side in (before, after) for gate in side.gates for border in gate.ports})
-    gates: dict[tuple[str, str], tuple[Gate, Gate]] = {}
+def regions(sides: Sequence[Admission]) -> list[Region]:
+    """Divide all destinations by the entries that decide about them."""
+    borders = sorted({*_ALL_KEYS, *(border for side in sides for gate in side.gates for border in gate.ports)})
+    gates: dict[tuple[str, ...], tuple[Gate, ...]] = {}
     ports = defaultdict(list)
     for segment in zip(borders, borders[1:]):
-        later = after.deciding(segment[0])
-        index = RangesIndex(addresses for _gate, addresses in later)
-        for old, addresses in before.deciding(segment[0]):
-            for new in (later[position][0] for position in index.overlapping(addresses)):
-                gates[old.name, new.name] = old, new
-                ports[old.name, new.name].append(segment)
-    return [Meeting(*gates[names], union(segments)) for names, segments in ports.items() if any(names)]
+        parts: list[tuple[tuple[Gate, ...], Ranges]] = [((), ANY)]
+        for deciding in (side.deciding(segment[0]) for side in sides):
+            index = RangesIndex(addresses for _gate, addresses in deciding)
+            parts = [((*earlier, deciding[position][0]), intersect(addresses, deciding[position][1]))
+                     for earlier, addresses in parts for position in index.overlapping(addresses)]
+        for its_gates, addresses in parts:
+            names = tuple(gate.name for gate in its_gates)
+            gates[names] = its_gates
+            ports[names, addresses].append(segment)
+    return [Region(gates[names], addresses, union(segments)) for (names, addresses), segments in ports.items()]
 
 
 def _keys(rule: IngressRule) -> Ranges:
-    return union(tuple(port_key(protocol_number(protocol), 0) + border for border in number_range(text))
-                 for protocol, texts in rule.ports.items() for text in texts)
+    return union(port_keys(protocol, number_range(text)) for protocol, texts in rule.ports.items() for text in texts)

@@ -17,6 +17,7 @@ from ....module_utils.harms.connections import Traffic
 from ....module_utils.harms.gate import Gate, GatedHost
 from ....module_utils.harms.harm import Harm
 from ....module_utils.harms.shown_losses import ShownLosses
+from ....module_utils.harms.ways import WayRow
 from ....module_utils.reconcile.outlook_fields import FLOATING_IPS
 from ....module_utils.trace.compare.traffic import TrafficEffects
 from ...common.report.groups import ModuleResult
@@ -132,6 +133,9 @@ class HostEvidence(NamedTuple):
     unwritable: Sequence[str] = ()
     #: Its floating IPs that a pod can get.
     pooled_addresses: Sequence[PooledAddress] = ()
+    way_rows: Sequence[WayRow] = ()
+    #: Its new ingress entries that have a way in.
+    protecting_entries: Collection[str] = ()
 
     @property
     def floating_ips(self) -> Collection[str]:
@@ -156,7 +160,16 @@ class HostEvidence(NamedTuple):
                    [harm for module in modules for harm in module.harms],
                    effects=joint.effects, mappings=_mappings(modules, joint), edits=RunEdits.of(modules),
                    link_answers=joint.link_answers, pooled_addresses=joint.pooled_addresses,
+                   way_rows=_way_rows(modules), protecting_entries=_protecting_entries(modules),
                    unwritable=[module.name for module in modules if module.has_obstacle and not module.is_compared])
+
+
+def _way_rows(modules: Sequence[ModuleResult]) -> list[WayRow]:
+    return [row for module in modules for row in module.way_rows]
+
+
+def _protecting_entries(modules: Sequence[ModuleResult]) -> list[str]:
+    return [edit["entry"] for module in modules for edit in module.ingress_edits if edit.get("protects")]
 
 
 def _mappings(modules: Sequence[ModuleResult], joint: JointResult) -> HostMappings | None:

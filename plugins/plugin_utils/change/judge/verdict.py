@@ -30,6 +30,7 @@ from .evidence import HostEvidence
 from .floating_ips import FleetFloatingIP, fleet_floating_ips
 from .missing_services import Witness
 from .remarks import Remarks
+from .ways import escaped_ways, without_busy_entries
 
 
 @dataclass(frozen=True)
@@ -108,7 +109,7 @@ def judge(hosts: Mapping[str, HostEvidence], failed: Collection[str] = (), remar
              *detectors.of_expectations(expectations), *address_conflicts(hosts),
              *(harm for floating in floating_ips for harm in detectors.of_floating_ip(floating, causes)),
              *_of_remarks(remarks or {}, hosts)]
-    harms = detectors.without_remapped(harms, floating_ips)
+    harms = [*without_busy_entries(detectors.without_remapped(harms, floating_ips), hosts), *escaped_ways(hosts)]
     missing = missing_effects(hosts, floating_ips)
     harms += [*detectors.of_lost_effects(missing, harms, causes), *detectors.of_pooled_addresses(hosts),
               *detectors.of_missing_names(unnamed, expectations)]

@@ -47,14 +47,19 @@ class EntryKind(TextEnum):
     HOST = "host"
     UNKNOWN = "unknown"
     NOTE = "note"
+    #: These two follow the summary: more or fewer clients get to a way in.
+    OPENS = "OPENS"
+    CLOSES = "CLOSES"
 
 
 _SIGNS = {EntryKind.DRIFT: "!", EntryKind.UNKNOWN: "?", EntryKind.NOTE: " ", EntryKind.BROKEN: "!",
           EntryKind.UNMET: "!", EntryKind.UNCHECKED: "?", EntryKind.HOST: CHANGED, EntryKind.EFFECTIVE: CHANGED,
-          EntryKind.INEFFECTIVE: "!", EntryKind.UNTRACED: "?", EntryKind.WRITER: "!"}
+          EntryKind.INEFFECTIVE: "!", EntryKind.UNTRACED: "?", EntryKind.WRITER: "!", EntryKind.OPENS: " ",
+          EntryKind.CLOSES: " "}
 _NO_EDITS = {EntryKind.WRITER: "another writer of Services", EntryKind.EFFECTIVE: "pools that take effect",
              EntryKind.DRIFT: "drift", EntryKind.HOST: "changes of the host",
              EntryKind.INEFFECTIVE: "entries without effect", EntryKind.UNKNOWN: "unknown effects or causes"}
+_OF_WAYS = (EntryKind.OPENS, EntryKind.CLOSES)
 EDIT_KINDS = tuple(kind for kind in EntryKind if kind not in _SIGNS)
 OF_EXPECTATIONS = (EntryKind.BROKEN, EntryKind.UNMET, EntryKind.UNCHECKED)
 OF_MISSING_EFFECTS = (EntryKind.INEFFECTIVE, EntryKind.UNTRACED)
@@ -131,6 +136,8 @@ class Entry(NamedTuple):
     @property
     def label(self) -> str:
         """What stands before the sign; usually empty."""
+        if self.kind in _OF_WAYS:
+            return self.kind.value
         if self.kind == EntryKind.BROKEN:
             return "BREAK (accepted)" if self.is_accepted else "BREAK"
         if self.kind == EntryKind.UNMET:
@@ -168,7 +175,7 @@ class Entry(NamedTuple):
     def shown_effects(self) -> list[EffectLine]:
         """The lines below the head: all losses, the first other effects, and the warnings."""
         harmless = [effect for effect in self.effects if not effect.is_loss]
-        if len(harmless) > _MAX_HARMLESS + 1:
+        if len(harmless) > _MAX_HARMLESS + 1 and self.kind not in _OF_WAYS:
             harmless[_MAX_HARMLESS:] = [EffectLine(f"and {len(harmless) - _MAX_HARMLESS} more effects, none a loss")]
         use = [EffectLine(self.use.text, style="used" if self.is_in_use else "unused")] if self.use else []
         return [*(effect for effect in self.effects if effect.is_loss), *use, *map(EffectLine, self.rules), *harmless,
@@ -203,13 +210,17 @@ class Entry(NamedTuple):
 
 def terminal_lines(entries: Sequence[Entry]) -> Iterator[tuple[str, bool]]:
     """Yield the lines for the terminal, each with whether it is red."""
-    heads = [printable(f"{entry.label.replace('Loss', 'LOSS'):<5} {entry.mark} {entry.head}") for entry in entries]
+    heads = [printable(f"{_label_and_mark(entry):<7} {entry.head}") for entry in entries]
     column = max((len(head) for head in heads if len(head) <= _HOSTS_COLUMN), default=0)
     for entry, head in zip(entries, heads, strict=True):
         is_red = entry.is_red and not entry.is_accepted
         yield from ((line, is_red) for line in _wrapped(f"{head:<{column}}  {entry.where}".rstrip()))
         for effect in entry.shown_effects:
             yield from ((line, is_red and effect.is_loss) for line in _wrapped(f"{'':10}{printable(effect.text)}"))
+
+
+def _label_and_mark(entry: Entry) -> str:
+    return f"{entry.label.replace('Loss', 'LOSS'):<5} {entry.mark}".rstrip()
 
 
 def _wrapped(line: str) -> list[str]:

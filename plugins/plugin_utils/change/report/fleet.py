@@ -13,6 +13,7 @@ from typing import Any
 from ....module_utils.finding import UNKNOWN
 from ....module_utils.harms.shown_losses import loss_keys
 from ....module_utils.kube_proxy.review.outline import Change
+from ....module_utils.netfilter.nftables.own_table import INGRESS_MODULE
 from ....module_utils.reconcile.owner import PROXY_CHOICE, SERVICE_MODULE
 from ....module_utils.trace.compare.traffic import unfinished_of
 from ...common.report.groups import (
@@ -42,6 +43,7 @@ from .effect_entries import missing_effect_entries, redundant_pool_notes
 from .endpoints import review_counts, review_diff, review_traffic, without_moved
 from .entries import Entry, EntryKind
 from .expectations import CheckedExpectation, checked_expectations
+from .ingress_entries import FleetWay, fleet_ways
 from .node_entries import FleetNodes
 from .pod_entries import missing_pod_entries, pod_service_entries
 from .refusal import unused_warnings
@@ -79,6 +81,8 @@ class Fleet:
     moved: dict[str, list[str]] = field(default_factory=dict)
     #: One entry for each edit across all hosts, the losses first.
     entries: list[Entry] = field(default_factory=list)
+    #: The ways in that more or fewer clients reach.
+    ways: list[FleetWay] = field(default_factory=list)
     #: The programs that run on a host and manage its rules, if none of these would change.
     equal_rules: dict[str, str] = field(default_factory=dict)
     #: The hosts on which kube-proxy runs without a follower, although the collection is to manage its rules.
@@ -137,6 +141,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     evidence: dict[str, HostEvidence] = {}
     alone: dict[str, Group] = {}
     moving_jumps: set[str] = set()
+    filters: dict[str, Mapping[str, Any]] = {}
     for record in hosts:
         host, modules = record.host, record.modules
         if record.error:
@@ -153,7 +158,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
         _add_writers(fleet, record)
         for warning in record.warnings:
             fleet.warnings.setdefault(warning, []).append(host)
-        alone[host] = _of_one_host(record)
+        alone[host], filters[host] = _of_one_host(record), record.sent.get(INGRESS_MODULE, {})
         if record.joint.moves_jump:
             moving_jumps.add(host)
         _add_to_group(fleet, groups, record)
@@ -163,6 +168,7 @@ def judge_fleet(hosts: Iterable[HostChanges], remarks: Remarks | None = None, ha
     has_all_hosts = _has_read_all(fleet, has_all_hosts)
     _add_verdict(fleet, evidence, remarks, has_all_hosts)
     _add_summary(fleet, alone, evidence, remarks, moving_jumps)
+    fleet.ways = fleet_ways(evidence, filters)
     modules_by_host = {host: group.modules for host, group in alone.items()}
     fleet.entries += [*pod_service_entries(modules_by_host),
                       *missing_effect_entries(fleet.verdict, fleet.entries, has_all_hosts),

@@ -35,6 +35,7 @@ from .causing_edits import cause_sentence, refused_edits
 from .entries import Entry, count_of, counted_as, terminal_lines
 from .expectations import count_expectations, count_not_met
 from .fleet import Fleet
+from .ingress_entries import way_entries
 from .manifests import ManifestReport
 from .refusal import verdict_data, write_command
 
@@ -67,7 +68,7 @@ def format_entries(fleet: Fleet) -> list[tuple[str, bool]]:
     first = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
     last = [*("  ".join(row) for row in _failures(fleet)), *_last_lines(fleet, fleet.shown_warnings)]
     return [*((printable(line), False) for line in first), *terminal_lines(fleet.entries),
-            *((printable(line), False) for line in last)]
+            *terminal_lines(way_entries(fleet.ways)), *((printable(line), False) for line in last)]
 
 
 def format_counts(fleet: Fleet, preview: ManifestReport | None = None) -> list[str]:
@@ -149,7 +150,7 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str,
     lines = _heading(fleet, preview) + _cause(fleet)
     for text, hosts in first_warnings(fleet).items():
         lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
-    summary = [line for entry in fleet.entries for line in _markdown_entry(entry)]
+    summary = [line for entry in (*fleet.entries, *way_entries(fleet.ways)) for line in _markdown_entry(entry)]
     summary += bullets(f"{hosts}: {label}: {text}" for hosts, label, text in _failures(fleet))
     lines += _with_command(summary, write_command(fleet.verdict, pin))
     for title, texts in preview.sections().items() if preview else ():
@@ -195,6 +196,7 @@ def plan_data(fleet: Fleet) -> dict[str, Any]:
     of_entries = {f"{entry.text}. Warning: {entry.warning}": entry.hosts for entry in fleet.entries if entry.warnings}
     warnings = {**first_warnings(fleet), **of_entries, **fleet.warnings}
     return {"entries": [entry.data() for entry in fleet.entries], "changes": change_data(fleet),
+            "exposure": [way.data() for way in fleet.ways],
             "hosts": fleet.hashes, "losses": fleet.losses, "failed": fleet.failed,
             "groups": group_data(fleet), "verdict": verdict_data(fleet.verdict),
             "expectations": [{"text": entry.text, "name": entry.subject, "state": entry.state, "hosts": entry.hosts}

@@ -18,7 +18,7 @@ from .refusal import harm_texts
 #: The kinds of harms that always get an entry here, each with the first word of its title.
 WITH_OWN_ENTRY = {HarmKind.ANSWERED: "address", HarmKind.BRIDGE: "bridge", HarmKind.DROPPED: "floating IP",
                   HarmKind.EXTERNAL_IP: "", HarmKind.OLDER: "", HarmKind.BLOCKED_CLIENTS: "",
-                  HarmKind.LOCALHOST_PORTS: "", HarmKind.POOLED: "floating IP"}
+                  HarmKind.LOCALHOST_PORTS: "", HarmKind.POOLED: "floating IP", HarmKind.INSIDE: "network"}
 _SHOWN_ELSEWHERE = (HarmKind.REMARK, HarmKind.EXPECTATION, HarmKind.LOST_EFFECT, *OF_INGRESS)
 
 

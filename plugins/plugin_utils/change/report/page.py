@@ -15,6 +15,7 @@ from ...common.report.page.content import Page
 from ...common.report.traffic import PLAN
 from .fleet import Fleet
 from .formats import WINDOW_NOTE, first_warnings, format_headline, format_hosts
+from .ingress_entries import way_entries
 from .manifests import ManifestReport
 from .refusal import write_command
 
@@ -36,7 +37,7 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Seque
                 "The tasks show all of them with --diff.",
                 template=Path(__file__).with_name("plan.html.j2"),
                 sections={"options": options, "first_warnings": first_warnings(fleet), "window": window,
-                          "window_note": WINDOW_NOTE, "entries": fleet.entries,
+                          "window_note": WINDOW_NOTE, "entries": [*fleet.entries, *way_entries(fleet.ways)],
                           "headline": format_headline(fleet, preview), "command": write_command(fleet.verdict, pin),
                           "refused": preview.refused if preview else (),
                           "manifests": preview.sections() if preview else {}})

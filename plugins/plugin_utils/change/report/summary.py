@@ -44,7 +44,7 @@ def summarize(hosts: Mapping[str, HostEdits], outlooks: Mapping[str, Outlook], v
     """Return the entries, the losses first. ``equal_rules``: see ``Fleet``. ``of_system``: see ``system_entries``."""
     entries = [with_new_sources(with_use(entry, hosts), hosts)
                for entry in _edit_entries(hosts, outlooks, verdict, nodes)]
-    entries += [*joining_entries(hosts), *ingress_entries(hosts)]
+    entries += [*joining_entries(hosts), *ingress_entries(hosts, verdict)]
     with_system = {host for entry in of_system for host in entry.hosts}
     entries += _equal_rules_notes(equal_rules, {host for host, own in hosts.items() if own.changing} - with_system)
     entries += [*_notes(hosts, entries, bool(remarks), nodes, with_system), *of_system]

@@ -57,6 +57,7 @@ from ..records.store import ReviewStore
 from ..report.outcome import plan_fails_on
 from ..write.commands import Reach
 from ..write.runs import controller_directory
+from .api_route import with_api_route
 from .cluster import ClusterFacts, read_snapshot, reads_node_cluster
 from .filter_checks import refuse_blank_lists
 from .ipv6 import note_ipv6
@@ -246,7 +247,8 @@ class HostEntry:
         settings = HostSettings(
             self._record.host, steps, self._clusters(steps), str(snapshot.get("source", "")),
             str(variables.read("node_state_dir") or DEFAULT_PATH), variables.is_on("node_takeover"), gate,
-            HostExpectations(), window_settings, NodeTimeout(None, 0), server_of(self._action, variables),
+            HostExpectations(), window_settings, NodeTimeout(None, 0),
+            with_api_route(server_of(self._action, variables), steps, variables),
             self.request.removes, self.request.role == NODE and WITH_RULES.issubset(self.parts),
             self._use_of_node(), may_keep_proxy=self._may_keep_proxy(steps), without_input=self._without_input,
             asks_for_stored=self._asks_for_stored)

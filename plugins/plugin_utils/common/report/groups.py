@@ -17,6 +17,7 @@ from ....module_utils.agent.last_applied import MODULE_ORDER
 from ....module_utils.finding import Finding
 from ....module_utils.harms.connections import Traffic, read_traffic
 from ....module_utils.harms.harm import Harm, harms_in
+from ....module_utils.harms.ways import WayRow
 from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ....module_utils.reconcile.dataplane import PlanSummary
 from ....module_utils.reconcile.differences import Differences, Names
@@ -25,6 +26,7 @@ from ....module_utils.reconcile.owner import SERVICE_MODULE
 from ....module_utils.reconcile.result import (
     CAUSES,
     EXPOSURE,
+    EXPOSURE_CHANGES,
     INGRESS_EDITS,
     JOINING_NODES,
     LEFT_NODES,
@@ -109,6 +111,8 @@ class ModuleResult:
     #: See ``INGRESS_EDITS``.
     ingress_edits: Sequence[Mapping[str, Any]] = ()
     joining_nodes: Sequence[str] = ()
+    #: For the whole host. Only one of its modules has them.
+    way_rows: Sequence[WayRow] = ()
 
     @property
     def has_equal_rules(self) -> bool:
@@ -256,7 +260,8 @@ def module_result(name: str, result: Mapping[str, Any], now: datetime) -> Module
         is_followed=bool(result.get("followed")), has_obstacle=OBSTACLE in result,
         left_nodes=result.get(LEFT_NODES, {}), running_programs=dict(result.get(RUNNING_PROGRAMS, ())),
         named_pods=result.get(NAMED_PODS, {}), starts_pod_service=STARTS_POD_SERVICE in result,
-        ingress_edits=result.get(INGRESS_EDITS, ()), joining_nodes=result.get(JOINING_NODES, ()))
+        ingress_edits=result.get(INGRESS_EDITS, ()), joining_nodes=result.get(JOINING_NODES, ()),
+        way_rows=list(map(WayRow.from_json, result.get(EXPOSURE_CHANGES, ()))))
 
 
 def sort_groups(groups: Iterable[Group]) -> list[Group]:

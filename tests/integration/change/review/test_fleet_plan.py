@@ -54,7 +54,7 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     assert "--dport 80" not in planned.text
 
     plan = fleet.read(".nodenet/plan.json")
-    assert plan["plan_format"] == 15
+    assert plan["plan_format"] == 16
     assert plan["hosts"].keys() == set(HOSTS)
     assert plan["hosts"]["node1"] == plan["hosts"]["node2"]
     assert re.fullmatch("[0-9a-f]{64}", plan["hosts"]["node1"]["kube_nat_chains"])

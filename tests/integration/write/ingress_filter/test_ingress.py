@@ -120,11 +120,10 @@ def test_bad_input_is_refused_before_any_write(site):
 @pytest.mark.seeded(cases=2)
 @pytest.mark.slow
 @pytest.mark.parametrize(("entries", "message"), [
-    ([{**FOR_OFFICE, "allow": [OFFICE, NEIGHBOUR]}], f"lets in {NEIGHBOUR} to 10250/tcp, 30080/tcp"),
+    ([{**FOR_OFFICE, "allow": [OFFICE, "203.0.112.0/23"]}], "lets in 203.0.112.0/23 to 10250,30080/tcp"),
     ([{**FOR_OFFICE, "allow": [OFFICE, "::/0"]}], "lets in all other IPv6 clients"),
     ([{**FOR_OFFICE, "ports": [NODE_PORT]}], "lets in all other clients to 10250/tcp"),
-    ([{**FOR_OFFICE, "address": NODE}], "lets in all other clients"),
-    ([{"ports": [NODE_PORT], "allow": [NEIGHBOUR]}, FOR_OFFICE], f"lets in {NEIGHBOUR} to 30080/tcp"),
+    ([{**FOR_OFFICE, "address": NODE}], "lets in all other IPv6 clients"),
     ([], "lets in all other clients")])
 @pytest.mark.parametrize("is_flushed", [False, True])
 def test_a_task_that_lets_more_clients_in_is_refused(site, entries, message, is_flushed):
@@ -141,15 +140,15 @@ def test_a_task_that_lets_more_clients_in_is_refused(site, entries, message, is_
 @pytest.mark.slow
 def test_to_close_a_port_is_a_loss_only_for_a_tracked_client(site):
     def harms(entries):
-        return [harm for edit in site.run(entries, check=True, **OWN_TASK)["ingress_edits"] for harm in edit["harms"]]
+        return [harm for edit in site.run(entries, check=True)["ingress_edits"] for harm in edit["harms"]]
 
     site.assert_clients(NODE_PORT, [OFFICE], [])
     site.pod.connect(NODE, NODE_PORT).close()
     assert harms([FOR_OFFICE]) == []
     site.assert_clients(NODE_PORT, [NEIGHBOUR], [])
     assert harms([FOR_OFFICE]) == [f"it keeps out clients that use its ports: {NEIGHBOUR}"]
-    assert NEIGHBOUR in site.run([FOR_OFFICE], refuse=["losses"])["msg"] and site.tables() == []
-    site.write([FOR_OFFICE], **OWN_TASK)
+    assert NEIGHBOUR in site.run([FOR_OFFICE], **OWN_TASK)["msg"] and site.tables() == []
+    site.write([FOR_OFFICE])
     # A wider range of ports removes no entry, and the old connection of the neighbour is no new loss.
     assert harms([{**FOR_OFFICE, "ports": [*FOR_OFFICE["ports"], 22]}]) == []
     # Neither is that of a client which has got in during a flush.

@@ -42,8 +42,9 @@ def test_an_entry_is_written_audited_opened_and_undone_without_an_export(site, t
     assert f"+ ingress entry {NAME}: allows only pods and nodes" in written and "without effect" not in written
     assert (site.reached(), site.reached(client=site.nodes[2])) == ("", MAIL)
 
-    opened = {"node_ingress__mail": [{**CLOSED, "allow": [ROUTER]}], "node_expect": []}
+    opened = {"node_ingress__mail": [{**CLOSED, "allow": [ROUTER]}], "node_expect": [], "node_refuse": ["losses"]}
     refusal = fleet.run("site.yml", **opened).failed(f"the edit lets in {ROUTER} to {PORT}/tcp").flat
+    assert re.search(rf"OPENS {FLOATING_IP} {PORT}/tcp \(pod {MAIL}\): 0 → 1 address", refusal)
     fleet.run("site.yml", nodenet_accept=re.search(rf"nodenet_accept=({NAME}@\w+)", refusal)[1], **opened).ok()
     assert site.reached() == MAIL
     site.nodes[1].kill_pod_followers()
