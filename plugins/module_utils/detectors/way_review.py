@@ -13,13 +13,13 @@ from typing import Any
 from ..agent.earlier_runs import last_configuration
 from ..agent.last_input import items_in
 from ..agent.last_rules import last_params
-from ..cluster.inside import ClusterAddresses, FoundInside
+from ..cluster.inside import ClusterAddresses, FoundInside, addresses_of_cni
 from ..cluster.lenient import mappings_among
 from ..harms.cause import Cause
 from ..harms.harm import Harm, HarmKind, Risk, add_harms
 from ..ingress.filter_change import FamilyChange, FilterChange
 from ..ingress.options import FilterInput
-from ..ingress.pod_networks import PodNetworkChange
+from ..ingress.pod_networks import PodNetworkChange, whole_networks
 from ..messages import first_names, one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import FLOATING_IP_MODULE, INGRESS_MODULE
@@ -75,10 +75,10 @@ class WayReview:
             params = dict(last_params(INGRESS_MODULE, options.state_dir)) if self._context.node.is_live else {}
             found = FoundInside.from_kept(last_configuration(StateDir(options.state_dir), INGRESS_MODULE).kept or {})
         if not params or all(change.present for change in self._changes if change.last and change.new):
-            return ClusterAddresses.of((), params.get("pod_networks"), found).pods
+            return whole_networks((), params.get("pod_networks"), found)
         with suppress(*_ERRORS):
             objects = items_in({"cluster": params.get("cluster")})
-        return ClusterAddresses.of(objects, params.get("pod_networks"), found or options.inside).pods
+        return whole_networks(objects, params.get("pod_networks"), found or options.inside)
 
     @cached_property
     def _covers(self) -> dict[str, EntryCover]:
@@ -116,9 +116,18 @@ class WayReview:
                                                      for row in WayRows(comparison).rows()]}
         if self._filter:
             fields[INGRESS_EDITS] = [{**edit._asdict(), **self._about(edit.entry)} for edit in self._filter.edits()]
-            fields[JOINING_NODES] = self._filter.joining_nodes()
+            fields[JOINING_NODES] = self._joining_nodes(self._filter)
             add_harms(fields, self.harms)
         return {name: value for name, value in fields.items() if value}
+
+    def _joining_nodes(self, change: FilterChange) -> list[str]:
+        """The set of nodes also has the source addresses of pods."""
+        addresses = change.joining_nodes()
+        if not (addresses and self._input):
+            return []
+        objects, found = self._input.objects, self._input.options.inside
+        of_nodes = {*ClusterAddresses.of(objects, (), found).nodes, *addresses_of_cni(objects)}
+        return [address for address in addresses if address in of_nodes]
 
     def _about(self, entry: str) -> dict[str, Any]:
         protects, missed = self._covers.get(entry, EntryCover())

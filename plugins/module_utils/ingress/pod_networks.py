@@ -9,10 +9,11 @@ the first network. The second one has only pods that got in before, so it lets i
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
+from typing import Any
 
-from ..cluster.inside import ClusterAddresses, pod_cidrs
+from ..cluster.inside import ClusterAddresses, FoundInside, pod_cidrs
 from ..cluster.lenient import list_or_empty, mappings_among
 from ..inside.networks import local_pods
 from ..netfilter.kernel.routes import BIRD_PROTOCOL, FELIX_PROTOCOL, Route
@@ -27,6 +28,11 @@ from .options import FilterInput
 
 #: The links of the routes that a CNI makes for pods and for the networks of other nodes.
 _CNI_LINKS = ("cali", "cni", "tunl0", "flannel", "vxlan.calico", "vxlan-v6.calico", "kube-bridge", "cilium_")
+
+
+def whole_networks(objects: Sequence[Any], given: Iterable[object] | None, found: FoundInside | None) -> Sequence[str]:
+    """Return the networks of pods as their sources name them, before the subnets of the nodes are cut out."""
+    return ClusterAddresses.of(objects, given, found and found._replace(subnets=())).pods
 
 
 class PodNetworkChange:
@@ -56,10 +62,12 @@ class PodNetworkChange:
         # A wider network proves nothing with the pods of the one that it replaces.
         new_pods = subtract(self._pods, union(ranges for ranges in (self._ranges([text]) for text in old)
                                               if subtract(ranges, self._pods)))
-        of_others = ClusterAddresses.of(self._given.objects, (), self._given.options.inside).in_family(family).pods
-        real = [network for network in of_others if intersect(network_ranges(network), new_pods)]
-        known = union([known, self._ranges(real)])
-        return {network: outside for network in inside.pods if (outside := subtract(network_ranges(network), known))}
+        options, objects = self._given.options, self._given.objects
+        real = [network for network in whole_networks(objects, (), options.inside)
+                if intersect(self._ranges([network]), new_pods)]
+        unknown = subtract(self._ranges(inside.pods), union([known, self._ranges(real)]))
+        return {network: outside for network in whole_networks(objects, options.pod_networks, options.inside)
+                if (outside := intersect(self._ranges([network]), unknown))}
 
     def kept_out(self) -> Ranges:
         """Return the pods and nodes that this node still shows, but that no longer count as inside."""
