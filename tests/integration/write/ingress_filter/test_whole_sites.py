@@ -1,0 +1,90 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Random sites of three nodes. The cluster always gets in, nobody else does, and the table of ways in is true.
+
+A round draws a site and its plays (``support/sites``). Each pod and each node connects to each way in whenever one node
+has written. After each play, three outside clients connect too. A failure prints the drawing and the runs.
+"""
+
+from __future__ import annotations
+
+import random
+from contextlib import ExitStack
+from pathlib import Path
+from pprint import pprint
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from fuzz.budget import sample_size
+from support.drivers.role import Execution
+from support.sites import checks
+from support.sites.building import Site
+from support.sites.layout import NUMBERS, OWN, draw_layout
+from support.sites.plays import ALL, Entries, Play, draw_plays
+from support.sites.ways import Way, ways_in
+
+pytestmark = [pytest.mark.seeded, pytest.mark.slow]
+
+
+class Round:
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self._written = dict.fromkeys(NUMBERS, Entries())
+        self._seen: checks.Seen = {}
+        self.faults: list[str] = []
+
+    def _ways(self) -> list[Way]:
+        return ways_in(self._site.layout, self._written)
+
+    def _note(self, moment: str, faults: list[str]) -> None:
+        shown = faults[::1 + len(faults) // 8]
+        self.faults += [f"{moment}, {len(faults)} faults: {fault}" for fault in shown]
+
+    def play(self, play: Play, name: str) -> None:
+        site, written = self._site, {**self._written, **dict.fromkeys(play.hosts, play.entries)}
+        has_rules = site.layout.network != OWN or any(entries.ingress for entries in self._written.values())
+        lasting = {*self._ways()} & {*ways_in(site.layout, written)} if has_rules else set()
+        writers = []
+
+        def connect_meanwhile(execution: Execution) -> None:
+            if _has_written(execution):
+                writers.append(execution.host)
+                self._note(f"in {name}, after {writers}", checks.dropped_members(site, lasting))
+
+        # With all hosts, nothing can shut a node out, and each other harm is accepted.
+        run = site.play(play, after=connect_meanwhile, **({"node_refuse": []} if play.selection == ALL else {}))
+        print(run.text[run.text.find("PLAY RECAP"):] if not run.code else run.text[-5000:])
+        if run.code and play.selection != ALL and not writers:
+            run.failed()
+            print("REFUSED")
+            return
+        run.ok()
+        assert {*writers} >= {f"node{number}" for number in play.hosts if not self._written[number].ingress}
+        self._written = written
+        self._note(f"after {name}", checks.dropped_members(site, self._ways()))
+
+    def check_clients(self) -> None:
+        seen = checks.connect_clients(self._site, self._ways())
+        self._note("at the end", checks.against_entries(self._site, self._written, seen))
+        self._note("in the audit", checks.against_table(self._site.exposure(), seen))
+
+
+def _has_written(execution: Execution) -> bool:
+    answer = execution.result or {}
+    return any(result.get("changed") for step, result in answer.get("step_results", {}).items()
+               if step in MODULE_ORDER and step not in answer["checked"])
+
+
+@pytest.mark.parametrize("seed", range(sample_size(2, 100)))
+def test_packets_agree_with_the_table_and_the_cluster_always_gets_in(tmp_path: Path, seed: int) -> None:
+    chance = random.Random(seed)
+    layout = draw_layout(chance, seed)
+    plays = draw_plays(chance, layout)
+    pprint([layout, *plays], width=160)
+    with ExitStack() as stack:
+        this_round = Round(Site(stack, tmp_path, layout))
+        for position, play in enumerate(plays, 1):
+            this_round.play(play, f"play {position}")
+        this_round.check_clients()
+    assert not this_round.faults, "\n".join(this_round.faults)
