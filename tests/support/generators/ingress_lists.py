@@ -27,7 +27,7 @@ def has_address(network: str, address: str) -> bool:
 
 
 @cache
-def _has_port(text: str, port: int, protocol: str) -> bool:
+def has_port(text: str, port: int, protocol: str) -> bool:
     numbers, _slash, its_protocol = text.partition("/")
     first, _dash, last = numbers.partition("-")
     return protocol == (its_protocol or "tcp") and int(first) <= port <= int(last or first)
@@ -69,7 +69,7 @@ class Filter(NamedTuple):
         _source, destination, port, protocol = connection
         for entry in self.entries:
             has_destination = has_address(entry.address, destination) if entry.address else destination in self.own
-            if has_destination and any(_has_port(text, port, protocol) for text in entry.ports):
+            if has_destination and any(has_port(text, port, protocol) for text in entry.ports):
                 return entry
         return None
 

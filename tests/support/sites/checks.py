@@ -1,22 +1,25 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Compares real connections with the drawing of a site, and with the table of its ways in. Each check returns faults."""
+"""Compares real connections with the drawing of a site, and with its table of ways in. Each check returns faults."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any
 
-from support.generators.ingress_lists import has_address
+from support.generators.ingress_lists import has_address, has_port
 from support.packets.path_packets import Probe
-from support.sites.addresses import CLIENTS
+from support.sites.addresses import CLIENTS, NEIGHBOUR
 from support.sites.building import ROUTER, Site
 from support.sites.ways import CLUSTER_IP, POD, Way, Written, gets_in
 
 #: Whether each outside client has got in.
 Seen = Mapping[tuple[Way, str], bool]
+_Row = Mapping[str, Any]
+#: One row of each node stands for all these ways.
+_ROUTED_ROW, _ROUTED_WAYS = "routed", (CLUSTER_IP, POD)
 
 
 def dropped_members(site: Site, ways: Iterable[Way]) -> list[str]:
@@ -43,22 +46,39 @@ def against_entries(site: Site, written: Written, seen: Seen) -> list[str]:
             if gets_in(site.layout, written, way, client) not in (is_in, None)]
 
 
-def against_table(rows: Sequence[Mapping[str, Any]], seen: Seen) -> list[str]:
-    """A way that nobody can use needs no row."""
-    faults = []
-    for (way, client), is_in in seen.items():
-        if way.kind in (CLUSTER_IP, POD):
-            continue
-        said = [row["open_to"] for row in rows if _is_row_of(row, way)]
-        if None in said or (way.serves and not said):
-            faults.append(f"the table does not know {way}")
-        elif is_in != any(has_address(network, way.plan.client(client)) for open_to in said for network in open_to):
-            faults.append(f"the {client} {_fate(is_in)} at {way}, but the table has {said}")
-    return list(dict.fromkeys(faults))
+def against_table(rows: Sequence[_Row], seen: Seen) -> list[str]:
+    """Each row says who gets in, and has a way that was drawn."""
+    ways = dict.fromkeys(way for way, _client in seen)
+    faults = [fault for way in ways if way.kind not in _ROUTED_WAYS for fault in _of_way(rows, way, seen)]
+    faults += [f"the table has a way that does not exist: {row}" for row in rows
+               if row["kind"] != _ROUTED_ROW and row["open_to"] != [] and not any(
+                   _is_at(row, way) or (way.has_all_ports and row["address"] == way.address) for way in ways)]
+    for way in (way for way in ways if way.kind in _ROUTED_WAYS and seen[way, NEIGHBOUR]):
+        said = [row["open_to"] for row in rows if (row["host"], row["kind"]) == (f"node{way.node}", _ROUTED_ROW)]
+        if not _has_client(said, way, NEIGHBOUR):
+            faults.append(f"the neighbour gets in at {way}, but the table has {said}")
+    return faults
 
 
-def _is_row_of(row: Mapping[str, Any], way: Way) -> bool:
-    return (row["host"], row["address"], row["port"]) == (f"node{way.node}", way.address, f"{way.port}/{way.protocol}")
+def _of_way(rows: Sequence[_Row], way: Way, seen: Seen) -> Iterator[str]:
+    """A way that serves nobody needs no row."""
+    said = [row["open_to"] for row in rows if row["host"] == f"node{way.node}" and _is_at(row, way)]
+    if None in said or len(said) > 1 or (way.serves and not said):
+        yield f"the table has {said} for {way}"
+        return
+    for client in CLIENTS:
+        if seen[way, client] != _has_client(said, way, client):
+            yield f"the {client} {_fate(seen[way, client])} at {way}, but the table has {said}"
+
+
+def _has_client(lists: Iterable[Sequence[str] | None], way: Way, client: str) -> bool:
+    return any(has_address(network, way.plan.client(client)) for networks in lists for network in networks or ())
+
+
+def _is_at(row: _Row, way: Way) -> bool:
+    ranges, _slash, protocol = row["port"].partition("/")
+    return row["address"] == way.address and any(has_port(f"{text}/{protocol}", way.port, way.protocol)
+                                                 for text in ranges.split(","))
 
 
 def _fate(is_in: bool) -> str:

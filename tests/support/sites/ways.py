@@ -15,6 +15,7 @@ from support.sites.layout import HOST_PORT, NUMBERS, OTHER_POD_PORT, POD_PORT, L
 from support.sites.plays import Entries
 
 _PROTOCOLS = ("tcp", "udp")
+LISTENER = "listener"
 #: Only a client with its own route to the cluster's networks reaches these two kinds.
 CLUSTER_IP, POD = "cluster IP", "pod"
 #: The entries that each node has.
@@ -33,6 +34,8 @@ class Way(NamedTuple):
     serves: tuple[str, ...] = CLIENTS
     #: False if the Service or the floating IP itself drops some pods or nodes.
     serves_cluster: bool = True
+    #: True for a floating IP without ``ports``. The test tries only those on which its pod listens.
+    has_all_ports: bool = False
 
     def __str__(self) -> str:
         return f"{self.kind} {self.address} {self.port}/{self.protocol} of node{self.node}"
@@ -49,7 +52,7 @@ def _of_nodes(layout: Layout, plan: Addresses) -> Iterator[Way]:
     for number, protocol in product(NUMBERS, _PROTOCOLS):
         for link in layout.links[number]:
             address = plan.node(number, link)
-            yield from (Way("listener", number, plan, address, port, protocol) for port in layout.listeners[number])
+            yield from (Way(LISTENER, number, plan, address, port, protocol) for port in layout.listeners[number])
             if any(pod.node == number for pod in layout.host_port_pods):
                 yield Way("host port", number, plan, address, HOST_PORT, protocol)
 
@@ -75,7 +78,7 @@ def _of_floating_ips(plan: Addresses, written: Written) -> Iterator[Way]:
             if floating_ip.pod.node == number:
                 is_open = not floating_ip.ports or port in floating_ip.ports
                 yield Way("floating IP", number, plan, floating_ip.address(plan), port, "tcp",
-                          CLIENTS if is_open else (), is_open)
+                          CLIENTS if is_open else (), is_open, not floating_ip.ports)
 
 
 def gets_in(layout: Layout, written: Written, way: Way, client: str) -> bool | None:

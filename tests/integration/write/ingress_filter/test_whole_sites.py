@@ -4,13 +4,14 @@
 """Random sites of three nodes. The cluster always gets in, nobody else does, and the table of ways in is true.
 
 A round draws a site and its plays (``support/sites``). Each pod and each node connects to each way in whenever one node
-has written. After each play, three outside clients connect too. A failure prints the drawing and the runs.
+has written. At the end, three outside clients connect too. A failure prints the drawing and the runs.
 """
 
 from __future__ import annotations
 
 import random
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from pprint import pprint
 
@@ -22,42 +23,45 @@ from support.sites import checks
 from support.sites.building import Site
 from support.sites.layout import NUMBERS, OWN, draw_layout
 from support.sites.plays import ALL, Entries, Play, draw_plays
-from support.sites.ways import Way, ways_in
+from support.sites.ways import LISTENER, Way, ways_in
 
 pytestmark = [pytest.mark.seeded, pytest.mark.slow]
+
+#: A play with only some hosts fails if it cannot know the others, or if they would keep its pods out.
+_FAILURES = ("cannot know", "First run all nodes")
 
 
 class Round:
     def __init__(self, site: Site) -> None:
         self._site = site
         self._written = dict.fromkeys(NUMBERS, Entries())
-        self._seen: checks.Seen = {}
         self.faults: list[str] = []
 
     def _ways(self) -> list[Way]:
         return ways_in(self._site.layout, self._written)
 
     def _note(self, moment: str, faults: list[str]) -> None:
-        shown = faults[::1 + len(faults) // 8]
-        self.faults += [f"{moment}, {len(faults)} faults: {fault}" for fault in shown]
+        self.faults += [f"{moment}, one of {len(faults)}: {fault}" for fault in faults[::1 + len(faults) // 6]]
 
     def play(self, play: Play, name: str) -> None:
+        """Write with all losses accepted. After a play that rightly fails, the next has all hosts."""
         site, written = self._site, {**self._written, **dict.fromkeys(play.hosts, play.entries)}
-        has_rules = site.layout.network != OWN or any(entries.ingress for entries in self._written.values())
-        lasting = {*self._ways()} & {*ways_in(site.layout, written)} if has_rules else set()
+        lasting = {*self._ways()} & {*ways_in(site.layout, written)}
+        if site.layout.network == OWN and not self._written[1].ingress:
+            # Without the rules of Services and pools, only the nodes' own programs answer.
+            lasting = {way for way in lasting if way.kind == LISTENER}
         writers = []
 
-        def connect_meanwhile(execution: Execution) -> None:
+        def note_write(execution: Execution) -> None:
             if _has_written(execution):
                 writers.append(execution.host)
-                self._note(f"in {name}, after {writers}", checks.dropped_members(site, lasting))
+                if len(writers) < len(play.hosts):
+                    self._note(f"in {name}, after {writers}", checks.dropped_members(site, lasting))
 
-        # With all hosts, nothing can shut a node out, and each other harm is accepted.
-        run = site.play(play, after=connect_meanwhile, **({"node_refuse": []} if play.selection == ALL else {}))
-        print(run.text[run.text.find("PLAY RECAP"):] if not run.code else run.text[-5000:])
-        if run.code and play.selection != ALL and not writers:
-            run.failed()
-            print("REFUSED")
+        run = site.play(play, after=note_write, node_refuse=[])
+        print(name, run.text[-5000:] if run.code else f"has written {writers}")
+        if run.code and play.selection != ALL and not writers and any(text in run.flat for text in _FAILURES):
+            self.play(replace(play, selection=ALL, hosts=NUMBERS), f"{name} with all hosts")
             return
         run.ok()
         assert {*writers} >= {f"node{number}" for number in play.hosts if not self._written[number].ingress}
@@ -87,4 +91,5 @@ def test_packets_agree_with_the_table_and_the_cluster_always_gets_in(tmp_path: P
         for position, play in enumerate(plays, 1):
             this_round.play(play, f"play {position}")
         this_round.check_clients()
-    assert not this_round.faults, "\n".join(this_round.faults)
+    if this_round.faults:
+        pytest.fail("\n".join(this_round.faults))
