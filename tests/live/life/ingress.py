@@ -21,9 +21,8 @@ _OF_NODES = ("192.0.2.0/24", "2001:db8:1::/64")
 _NODE_PORTS = (("30020",), ("30021-30022",), ("30020", "30030-30032"), ("30000-32767",), ("30000-32767/udp",))
 _PORTS = (("80",), ("8000",), ("80", "8000"))
 _SECOND_NETWORK = "172.20.0.0/24"
-#: A client of each kind, and each kind of destination. Unlike the attempts of a life, they show each edit.
+#: A client of each kind, and each kind of port. Unlike the attempts of a life, they show each edit.
 _CLIENTS = (*CLIENT.values(), *DISTANT.values(), *STORAGE.values(), *FAR.values())
-_OTHER_DESTINATIONS = (*FLOATING_IPS, "198.51.100.130", "2001:db8:b::130")
 _ALL_PORTS = (*((port, "tcp") for port in (80, 8000, 30020, 30021, 30030, 31000)), (31000, "udp"))
 
 
@@ -69,13 +68,10 @@ def _keeping_out(host, entries, connection):
     return _filter(host, entries).keeping_out(connection)
 
 
-def opened(host, old, new):
-    """Return the entries that an edit removes, and those that have kept out a client which it lets in."""
+def refused(host, old, new):
+    """Return the entries that an edit opens widely, or narrows. Other rules can close all but the node's addresses."""
     before, after = _filter(host, old), _filter(host, new)
-    # No node has the last address of the second network.
-    destinations = (*before.own, *_OTHER_DESTINATIONS, "172.20.0.254")
     connections = [Connection(client, destination, *port)
-                   for client, destination, port in product(_CLIENTS, destinations, _ALL_PORTS)
+                   for client, destination, port in product(_CLIENTS, before.own, _ALL_PORTS)
                    if version_of(client) == version_of(destination)]
-    widened = {before.keeping_out(connection) for connection in connections if not after.keeping_out(connection)}
-    return (widened - {""}) | before.removed_by(after, connections)
+    return before.widely_opened_by(after, connections) | before.narrowed_by(after, connections)

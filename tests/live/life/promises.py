@@ -24,8 +24,8 @@ PROMISES = {
     11: "at most one machine answers for an address, and no other pod has it",
     12: "an entry that a node has is in effect for its pod and all clients, and the router's entry leads there",
     13: "reviews and audits name each address that is not in effect, and complain about no other",
-    14: "a review names exactly the ingress entries that open ports or keep out a client in use, and no run writes "
-        "them until they are accepted"}
+    14: "a review names the ingress entries that open ports widely, or keep out a named client or one in use, and no "
+        "run writes them until they are accepted"}
 #: A follower pauses for up to 30 seconds after a failure.
 _SECONDS = 60
 

@@ -40,8 +40,10 @@ class Change(NamedTuple):
     #: ``FleetModel.pinned_state`` of each host, and whether the run is the guarded play.
     states: dict
     two_plays: bool
-    #: The host and the name of each ingress entry that opens ports, is removed, or keeps out a client in use.
+    #: The host and the name of each ingress entry that must be refused.
     ingress_harms: set
+    #: The names in the ingress lists that it edits. Whether the others are refused depends on all ways in.
+    edited_entries: set
 
     @property
     def moves(self):
@@ -61,7 +63,7 @@ class Change(NamedTuple):
         # A loss for other clients can be one that the entries hide from those of the test.
         unfiltered = ({host: rules._replace(ingress=()) for host, rules in side.items()}
                       for side in (self.old, self.new))
-        return bool(self.ingress_harms or _losses(*unfiltered)) or any(
+        return bool(self.ingress_harms or self.edited_entries or _losses(*unfiltered)) or any(
             is_in(address, self.new[host].ranges - self.old[host].ranges)
             for host in self.new for address in FAR.values())
 
@@ -135,14 +137,16 @@ class Windows:
                         (self._controller.folder / "cluster.json").read_text(),
                         # docs/losses.md: a plan pins the entries of node_expect.
                         {host: (model.pinned_state(host, may_move), way == "guarded") for host in old}, two_plays,
-                        self._ingress_harms(new))
+                        self._ingress_harms(new),
+                        {entry.name for host, rules in new.items() if rules.ingress != model.nodes[host].stored.ingress
+                         for entry in (*rules.ingress, *model.nodes[host].stored.ingress)})
         return hosts, [f"--limit={','.join(hosts)}"] if hosts != model.members else [], change
 
     def _ingress_harms(self, new):
         """Return ``Change.ingress_harms``, and let the nodes track the connections that it needs."""
         model = self._model
         harms = {(host, name) for host, rules in new.items()
-                 for name in ingress.opened(host, model.nodes[host].stored.ingress, rules.ingress)}
+                 for name in ingress.refused(host, model.nodes[host].stored.ingress, rules.ingress)}
         if all(rules.ingress == model.nodes[host].stored.ingress for host, rules in new.items()):
             return harms
         closed = kept_out({host: rules._replace(ingress=new.get(host, rules).ingress)
@@ -192,7 +196,8 @@ class Windows:
             return
         named = {subject for subject in subjects if _INGRESS_NAME.fullmatch(subject)}
         harmful = {name for _host, name in change.ingress_harms}
-        demand(named == harmful, 14, f"the review names {sorted(named)} instead of {sorted(harmful)}")
+        demand(harmful <= named <= harmful | change.edited_entries, 14,
+               f"the review names {sorted(named)} instead of {sorted(harmful)}")
         demand(run.code or strict or not harmful, 14, f"the review passes with {sorted(harmful)}")
         hidden = change.losses - review.shows(change.losses)
         demand(not hidden, 1, f"the review names {subjects}, but not {some(hidden)}")

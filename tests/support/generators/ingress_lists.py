@@ -9,6 +9,7 @@ import random
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache
 from ipaddress import ip_address, ip_network
+from itertools import filterfalse
 from typing import Any, NamedTuple
 
 
@@ -80,11 +81,23 @@ class Filter(NamedTuple):
             return ""
         return entry.name
 
-    def removed_by(self, new: Filter, connections: Iterable[Connection]) -> set[str]:
-        """Return the entries that an edit removes. One whose place an added entry takes has only got other ports."""
-        old_names, new_names = ({entry.name for entry in side.entries} for side in (self, new))
-        pairs = {(self.deciding(connection), new.deciding(connection)) for connection in connections}
-        return old_names - new_names - {old.name for old, heir in pairs if old and heir and heir.name not in old_names}
+    def opened_by(self, new: Filter, connections: Iterable[Connection]) -> set[str]:
+        """Return the entries that have kept out a client which an edit lets in."""
+        return {self.keeping_out(connection) for connection in connections if not new.keeping_out(connection)} - {""}
+
+    def widely_opened_by(self, new: Filter, connections: Iterable[Connection]) -> set[str]:
+        """Return those of them for which a small network in ``allow`` is not the reason."""
+        def has_small_network(connection: Connection) -> bool:
+            entry = new.deciding(connection)
+            return any(ip_network(text).prefixlen >= (48 if ":" in text else 24)
+                       for text in (entry.allow if entry else ()) if has_address(text, connection.source))
+
+        return self.opened_by(new, filterfalse(has_small_network, connections))
+
+    def narrowed_by(self, new: Filter, connections: Iterable[Connection]) -> set[str]:
+        """Return the entries that have allowed a client which an edit keeps out."""
+        return {entry.name for connection in connections if (entry := self.deciding(connection))
+                and not self.keeping_out(connection) and new.keeping_out(connection)}
 
 
 def edited(chance: random.Random, entries: Sequence[FilterEntry], draw: Callable[[random.Random], FilterEntry],

@@ -71,9 +71,11 @@ def draw_entries(chance: random.Random) -> tuple[FilterEntry, ...]:
 
 def keeping_out(entries: Sequence[FilterEntry], connection: Connection) -> str:
     """Return the entry that must drop a connection. Pods, Nodes and the node itself always get in."""
-    if connection.source in OWN or any(has_address(network, connection.source) for network in _INSIDE):
-        return ""
-    return Filter(entries, OWN).keeping_out(connection)
+    return Filter(entries, OWN).keeping_out(connection) if is_outside(connection.source) else ""
+
+
+def is_outside(address: str) -> bool:
+    return address not in OWN and not any(has_address(network, address) for network in _INSIDE)
 
 
 class FilteredSite(CniSite):

@@ -10,14 +10,17 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.effects.records import EFFECTS, NodeEffects
-from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import HarmKind, harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import Harm, HarmKind, harms_in
+from ansible_collections.metal.nodenet.plugins.module_utils.harms.ways import CLOSES
 
 from support.generators.ingress_lists import Connection, Filter, FilterEntry
 from support.harness.node import Result
-from support.networks.cni_clients import CONNECTIONS, OWN, FilteredSite, keeping_out
+from support.networks.cni_clients import CONNECTIONS, OWN, FilteredSite, is_outside, keeping_out
+from support.networks.cni_node import ADDRESSES
 
-OPENED, KEPT_OUT = HarmKind.OPENED, HarmKind.KEPT_OUT
 INGRESS = "ingress_filter"
+_NODE_ADDRESSES = {own.node for own in ADDRESSES.values()}
 #: Seconds after which a connection counts as dropped. A busy machine may need the longer times.
 _PATIENCE = (0.01, 0.3, 2)
 #: Seconds within which the service must have restored the rules.
@@ -57,10 +60,10 @@ class IngressChecks:
         raise AssertionError("\n".join([f"{len(wrong)} connections differ:", *wrong[::1 + len(wrong) // 10]]))
 
     def check_run(self, entries: Sequence[FilterEntry], review: Callable[[], Result],
-                  write: Callable[[], None]) -> set[str]:
-        """Review and write a list while some clients have connections. Return the entries that it opens or removes."""
-        old, after_last_run = self.entries, self._dropped
-        before = self._dropped_by([(), old]) if self.may_be_flushed and old else after_last_run
+                  write: Callable[[], None]) -> bool:
+        """Review and write a list while some clients have connections. Return whether the review has a loss."""
+        old = self.entries
+        before = self._dropped_by([(), old]) if self.may_be_flushed and old else self._dropped
         closing = [connection for connection in CONNECTIONS
                    if connection not in before and keeping_out(entries, connection)]
         held = [*self._chance.sample(closing, min(len(closing), self._chance.choice([0, 0, 1, 3]))),
@@ -78,24 +81,47 @@ class IngressChecks:
                     if not keeping_out(old, connection)} - {""}
 
         result = look["step_results"][INGRESS]
-        harms = {kind: {harm.subject for harm in harms_in(result) if harm.kind == kind} for kind in (OPENED, KEPT_OUT)}
-        opened = {keeping_out(old, connection) for connection in after_last_run - self._dropped}
-        opened |= Filter(old, OWN).removed_by(Filter(entries, OWN), CONNECTIONS)
+        harms = harms_in(result)
+        in_use = {harm.subject for harm in harms if harm.cause == Cause.IN_USE}
         closed = {keeping_out(entries, connection) for connection in self._dropped - before}
-        print(f"  {opened=} {closed=} lost={harms[KEPT_OUT]}")
-        assert harms[OPENED] == opened, harms_in(result)
-        assert losing(at_least & at_most) <= harms[KEPT_OUT] <= losing(at_least | at_most) & closed, harms_in(result)
-        _check_edits(result.get("ingress_edits", []), old, entries, closed, opened | harms[KEPT_OUT])
+        print(f"  {closed=}", *(f"{harm.kind.value} {harm.subject}" for harm in harms), sep="\n  ")
+        assert losing(at_least & at_most) <= in_use <= losing(at_least | at_most) & closed, harms
+        _check_harms(harms, Filter(old, OWN), Filter(entries, OWN))
+        _check_rows(result.get("exposure_changes", []), entries, self._dropped - before)
+        _check_edits(result.get("ingress_edits", []), old, entries, {harm.subject for harm in harms})
         _check_effects(look, entries)
-        return opened
+        return any(harm.cause for harm in harms)
 
 
-def _check_edits(edits: Sequence[Result], old: Sequence[FilterEntry], new: Sequence[FilterEntry], closed: set[str],
+def _is_certain(connection: Connection) -> bool:
+    """The firewall of a round can close all other ways, and then an edit does nothing to them."""
+    return connection.destination in _NODE_ADDRESSES
+
+
+def _check_harms(harms: Sequence[Harm], old: Filter, new: Filter) -> None:
+    """Only a few small networks get in without a refusal, and no network that an entry has named loses its access."""
+    possible = [connection for connection in CONNECTIONS if is_outside(connection.source)]
+    certain = list(filter(_is_certain, possible))
+    opened = {harm.subject for harm in harms if harm.kind == HarmKind.OPENED}
+    refused = {kind: {harm.subject for harm in harms if (harm.kind, harm.cause) == (kind, Cause.EDIT)}
+               for kind in HarmKind}
+    assert old.opened_by(new, certain) <= opened <= old.opened_by(new, possible), harms
+    assert old.widely_opened_by(new, certain) <= refused[HarmKind.OPENED], harms
+    assert old.narrowed_by(new, certain) <= refused[HarmKind.KEPT_OUT] <= old.narrowed_by(new, possible), harms
+    assert not refused[HarmKind.INSIDE], harms
+
+
+def _check_rows(rows: Sequence[Result], entries: Sequence[FilterEntry], closed: set[Connection]) -> None:
+    """``closed``: the connections that have got in before the write, and no longer do."""
+    closing = {row["entry_after"] for row in rows if row["change"] == CLOSES}
+    assert {keeping_out(entries, connection) for connection in filter(_is_certain, closed)} <= closing, rows
+
+
+def _check_edits(edits: Sequence[Result], old: Sequence[FilterEntry], new: Sequence[FilterEntry],
                  harmful: set[str]) -> None:
     old_names, new_names = ({entry.name for entry in entries} for entries in (old, new))
     assert {edit["entry"] for edit in edits if edit["kind"] == "added"} == new_names - old_names, edits
     assert {edit["entry"] for edit in edits if edit["kind"] == "removed"} == old_names - new_names, edits
-    assert {edit["entry"] for edit in edits if edit["effects"]} == closed, edits
     assert all(bool(edit["harms"]) == (edit["entry"] in harmful) for edit in edits), edits
 
 

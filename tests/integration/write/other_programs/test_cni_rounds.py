@@ -220,7 +220,7 @@ class Round:
         self.run()
 
     def edit_ingress(self) -> None:
-        """Run only that module. Its own task must refuse exactly the edits that open a port or remove an entry."""
+        """Run only that module. Its own task must refuse exactly the edits in which its review has a loss."""
         def look() -> Result:
             return review(node, {INGRESS: options}, self.agent.folder.parent)[0]
 
@@ -235,8 +235,8 @@ class Round:
         print(" ", *(entry.options() for entry in situation.ingress), sep="\n   ")
         options = self._ingress_options()
         with self._alone():
-            opened = self.ingress.check_run(situation.ingress, look, write_task)
-        assert bool(results[0].get("failed")) == bool(opened), results[0].get("msg")
+            has_loss = self.ingress.check_run(situation.ingress, look, write_task)
+        assert bool(results[0].get("failed")) == has_loss, results[0].get("msg")
 
     def _ingress_options(self) -> dict[str, Any]:
         return {"entries": [entry.options() for entry in self.situation.ingress], "cluster": str(self.site.cluster),
