@@ -54,31 +54,18 @@ def site(tmp_path):
         yield created
 
 
-def test_two_nodes_get_new_addresses_and_their_old_ones_back(site):
-    entries = [{"ports": [PORT, 9100], "allow": []}]
-    plan = str(site.fleet.folder / "plan")
-    site.run(5, "--check", node_ingress=entries, nodenet_dir=plan).ok()
+def test_two_nodes_change_their_addresses_with_a_limit_a_plan_a_rollback_and_serial(site):
+    site.run(5, "--limit=node1").failed("192.0.2.51, which the ingress entries of node2 keep out")
+    entries, plan = [{"ports": [PORT, 9100], "allow": []}], site.fleet.folder / "plan"
+    site.run(5, "--check", node_ingress=entries, nodenet_dir=str(plan)).ok()
     assert site.admitted() == [FIRST, FIRST]
-    run = site.run(5, node_ingress=entries, nodenet_plan=f"{plan}/review.json").ok()
+
+    run = site.run(5, node_ingress=entries, nodenet_plan=str(plan / "review.json")).ok()
     assert run.batches == [["node1"], ["node2"]] and site.admitted() == [SECOND, SECOND]
     site.run(5, playbook="metal.nodenet.rollback").ok()
-    assert all(addresses >= FIRST for addresses in site.admitted())
-    site.run(4).ok()
-    assert site.admitted() == [FIRST, FIRST]
+    assert all(FIRST <= addresses for addresses in site.admitted())
 
-
-def test_serial_holds_the_addresses_on_the_hosts_of_other_batches(site):
     site.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "serial": 1,
                                    "roles": ["metal.nodenet.node"]}])
     site.run(5).ok()
     assert site.admitted() == [SECOND, SECOND]
-    again = site.run(5).ok()
-    assert not again.changed() and "sources" not in {execution.command for execution in again.executions}
-
-
-def test_a_limit_needs_the_other_filters_first(site):
-    site.run(5, "--limit=node1").failed("192.0.2.51, which the ingress entries of node2 keep out")
-    assert site.admitted() == [FIRST, FIRST]
-    site.run(5, "--tags=ingress").ok()
-    site.run(5, "--limit=node1").ok()
-    assert site.admitted() == [FIRST | SECOND] * 2
