@@ -137,7 +137,8 @@ RUNTIME_RECORD = Format("runtime record", [dict])
 #: Version 5 adds ``nftablesMarkMask`` of a FelixConfiguration.
 #: Version 6 adds BGPPeers, and the mesh and the port of a BGPConfiguration.
 #: Version 7 adds the items of ``cluster/corrections.py``.
-CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict, dict], key="nodenet_format")
+#: Version 8 adds ``nodeSelector`` of an IPPool.
+CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict, dict, dict], key="nodenet_format")
 #: The file of the playbook ``export``. It is a List of Kubernetes, which an agent can read without knowing this format.
 #: Version 2 lacks the values that routes match. Previews use those of version 1, so they stay.
 CLUSTER_EXPORT = Format("export", [dict], key="nodenet_export")
