@@ -63,7 +63,7 @@ def test_two_nodes_change_their_addresses_with_a_limit_a_plan_a_rollback_and_ser
     run = site.run(5, node_ingress=entries, nodenet_plan=str(plan / "review.json")).ok()
     assert run.batches == [["node1"], ["node2"]] and site.admitted() == [SECOND, SECOND]
     site.run(5, playbook="metal.nodenet.rollback").ok()
-    assert all(FIRST <= addresses for addresses in site.admitted())
+    assert all(addresses >= FIRST for addresses in site.admitted())
 
     site.fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "serial": 1,
                                    "roles": ["metal.nodenet.node"]}])
