@@ -14,13 +14,12 @@ import time
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import suppress
-from pathlib import Path
 from typing import cast
 
 from ..messages import first_names, one_line
 from ..netfilter.errors import NetfilterError
 from ..netfilter.ipvs import join_port
-from ..netfilter.kernel.tcp_sockets import untracked_sockets
+from ..netfilter.kernel.tcp_sockets import picked_ports, untracked_sockets
 from ..netfilter.nftables.ingress_rules import entry_name_in
 from ..netfilter.nftables.model import NftTable
 from ..netfilter.nftables.own_table import INGRESS_MODULE, is_own_table, part_of
@@ -117,9 +116,8 @@ def _requests(node: NodeState, rules: RuleSet) -> Iterator[Packets]:
 def _picked_ports(node: NodeState) -> Ranges:
     """Return the ports that the kernel gives to clients."""
     if node.is_live:
-        with suppress(OSError, ValueError):
-            first, last = map(int, Path("/proc/sys/net/ipv4/ip_local_port_range").read_text(encoding="ascii").split())
-            return first, last + 1
+        with suppress(OSError):
+            return picked_ports()
     return CLIENT_PORTS
 
 

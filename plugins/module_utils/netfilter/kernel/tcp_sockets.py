@@ -53,15 +53,25 @@ def accepted_sockets() -> Iterator[AcceptedSocket]:
             yield AcceptedSocket(local, remote, key)
 
 
+def picked_ports() -> tuple[int, int]:
+    """Return the first port that the kernel gives to clients, and the one after the last."""
+    with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
+        first, last = map(int, file.read().split())
+    return first, last + 1
+
+
 def untracked_sockets(family: str, deadline: float) -> Iterator[UntrackedSocket]:
     """Yield those without a flow from their client. Raises ``FlowError``, also after a time of ``time.monotonic``."""
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            for local, remote, is_accepted, _key in _sockets(1 << _ESTABLISHED):
+            picked = range(*picked_ports())
+            for local, remote, has_listener, _key in _sockets(1 << _ESTABLISHED):
                 if time.monotonic() > deadline:
                     raise FlowError("the node's sockets could not be read in time")
                 if family_of(local[0]) != family:
                     continue
+                # A server can close its listener, and keep its clients.
+                is_accepted = has_listener or local[1] not in picked
                 flow = find_flow(link, family, socket.IPPROTO_TCP, local, remote)
                 # If tracking has begun with a packet of the server, the flow has the wrong direction.
                 if flow is None or (is_accepted and flow.source == local):

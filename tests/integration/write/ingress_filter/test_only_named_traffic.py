@@ -145,6 +145,9 @@ def test_connections_that_are_older_than_tracking_are_found(site):
         stack.enter_context(site.node.connect(NEIGHBOUR, 8080))
         stack.enter_context(site.connection(NEIGHBOUR6, SERVER_PORT))
         site.node.run_inside(check_clients)
+        stack.enter_context(site.server.accept()[0])
+        site.server.close()
+        site.node.run_inside(check_clients)
         assert f"connections to {NEIGHBOUR}:8080, which are not tracked" in warnings_of(
             site.run([{"ports": ["32768-65535"], "allow": []}], check=True))
         assert "track" not in warnings_of(site.run([{"ports": [22], "allow": []}], check=True))
