@@ -156,8 +156,9 @@ def _translations(model: RuleTable) -> Iterator[tuple[str, Packets, Packets]]:
                 if translates:
                     yield chain, sent, branch.packets
                 narrower = Destination(sent.destination, sent.protocol, sent.destination_port)
-                waiting += [(target, narrower) for target in targets if (target, narrower) not in seen]
-                seen.update((target, narrower) for target in targets)
+                entered = [(target, narrower) for target in targets if (target, narrower) not in seen]
+                waiting += entered
+                seen.update(entered)
 
 
 def _ways(rules: RuleSet, packets: Packets, kind: WayKind, leads_to: str) -> Iterator[Way]:

@@ -183,10 +183,14 @@ def test_the_entries_of_the_manual_close_the_way_of_a_neighbour(tmp_path):
 
 def test_the_ways_that_a_replacement_of_kube_proxy_serves_are_unknown():
     served = service(type="NodePort", ports=[{"port": 80, "nodePort": 30080}])
+
+    def check():
+        rows = Exposure(KernelState(read_only=True), "ipv4", INSIDE, {}, [served]).rows()
+        assert [(port_text(row), row.way.kind) for row in rows if row.open_to is None] == [
+            ("30080/tcp", WayKind.NODE_PORT), ("any", WayKind.UNKNOWN), ("any", WayKind.ROUTED)]
+        assert [port_text(row) for row in rows if row.open_to] == ["22/tcp"]
+
     with node() as host, host.listen("0.0.0.0", 22):
         host.add_interface("eth0", ["192.0.2.11/24"])
         host.add_interface("cilium_host", [])
-        rows = host._in_namespace(lambda: Exposure(KernelState(read_only=True), "ipv4", INSIDE, {}, [served]).rows())
-    assert [(port_text(row), row.way.kind) for row in rows if row.open_to is None] == [
-        ("30080/tcp", WayKind.NODE_PORT), ("any", WayKind.UNKNOWN), ("any", WayKind.ROUTED)]
-    assert [port_text(row) for row in rows if row.open_to] == ["22/tcp"]
+        host.run_inside(check)
