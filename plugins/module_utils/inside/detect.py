@@ -39,6 +39,7 @@ from .host_addresses import shown_addresses
 from .links import HostShown
 from .networks import POOLS, NodeNetworks, PodEvidence, covers, local_pods
 from .other_nodes import OtherNodes
+from .peers import PodNetworks
 
 _NODE, _POOL = "Node", "IPPool"
 #: The options of either module.
@@ -103,6 +104,10 @@ def _problem(entry: SourceEntry, inside: ClusterAddresses, pods: Sequence[Sequen
     return str(unknown_pods_error(entry.place, entry.families[0])) if entry.needs_network and not known else ""
 
 
+def _without_networks(host: ClusterAddresses, known: Sequence[str]) -> ClusterAddresses:
+    return host._replace(pods=[network for network in host.pods if not covers(known, network)])
+
+
 class _Search:
     """The search of one run."""
 
@@ -114,8 +119,8 @@ class _Search:
         self._given = ClusterAddresses.of((), self._options.pod_networks).pods
         #: The addresses of each pod that the run knows.
         self.pods = [*local_pods(self._node), *([address] for address in self._of_run.get("pods", ()))]
-        kinds = sorted(kinds_read(self._objects) & {_POOL})
         has_nodes = not missing_kinds(self._objects, [_NODE])
+        kinds = sorted(kinds_read(self._objects) & {_POOL})
         self._is_filter, self._exported = entries[0].is_filter, addresses_by_node(self._objects)
         hosts = {} if has_nodes and not self._is_filter else self._hosts()
         nodes = ClusterAddresses.of(self._objects).joined(hosts.values()).nodes
@@ -124,15 +129,17 @@ class _Search:
         self._by_family = {family: NodeNetworks(self._node, family, evidence) for family in self._families}
         networks = self._networks()
         own = ClusterAddresses.of(self._objects, self._given, FoundInside(networks)).pods
-        hosts = {name: host._replace(pods=[network for network in host.pods if not covers(own, network)])
-                 for name, host in hosts.items()}
+        hosts = {name: _without_networks(host, own) for name, host in hosts.items()}
         #: Why a filter may keep out a node; empty if it does not.
         self.unknown_nodes = ""
-        if self._is_filter and "unread" in self._of_run:
-            hosts = self._with_other_nodes(hosts, own)
         whole = ClusterAddresses(own).joined(hosts.values()).pods
-        self.found = FoundInside(networks, hosts, [*kinds, _NODE] if has_nodes else kinds, subnets=sorted(
-            subnet for of_family in self._by_family.values() for subnet in of_family.subnets_in(whole)))
+        subnets = self._subnets_in(whole)
+        if self._is_filter and "unread" in self._of_run:
+            hosts = self._with_other_nodes(hosts, own, PodNetworks(whole, subnets))
+        self.found = FoundInside(networks, hosts, [*kinds, _NODE] if has_nodes else kinds, subnets=subnets)
+
+    def _subnets_in(self, networks: Sequence[str]) -> list[str]:
+        return sorted(subnet for of_family in self._by_family.values() for subnet in of_family.subnets_in(networks))
 
     def _networks(self) -> dict[str, list[str]]:
         networks: dict[str, list[str]] = {}
@@ -148,32 +155,36 @@ class _Search:
         if "unread" not in self._of_run:
             return dict(self._kept.hosts if self._kept else {})
         unread: Mapping[str, Sequence[str]] = self._of_run["unread"]
-        earlier = self._kept.present_hosts(set().union(*self._exported)) if self._kept else {}
-        kept = {name.removeprefix(AS_NODE): host for name, host in earlier.items()}
-        staying = {*unread, *self._of_run.get("exported", ()), *self._of_run["inventory"]}
-        hosts = {name: host for name, host in kept.items() if name.removeprefix(LISTED) in staying
-                 or (self._exported and AS_NODE + name in earlier)}
-        hosts.update({(LISTED if self._is_filter else "") + name: ClusterAddresses((), addresses)
-                      for name, addresses in unread.items() if addresses and name not in hosts})
+        hosts = self._kept_hosts()
         for name, (networks, addresses) in self._of_run["hosts"].items():
-            hosts[name] = ClusterAddresses(networks or kept.get(name, ClusterAddresses()).pods, addresses)
+            hosts[name] = ClusterAddresses(networks or hosts.get(name, ClusterAddresses()).pods, addresses)
+            hosts.pop(LISTED + name, None)
+        prefix = LISTED if self._is_filter else ""
+        hosts.update({prefix + name: ClusterAddresses((), addresses)
+                      for name, addresses in unread.items() if addresses and name not in hosts})
         lacks_others = unread.keys() - {self._of_run.get("own")} if self._is_filter else unread
         if lacks_others and not (self._kept or self._options.remember):
             # Only the rules remember what earlier runs have read.
             hosts[""] = self._written()
-        return {name: host for name, host in hosts.items()
-                if not (name.startswith(LISTED) and name.removeprefix(LISTED) in hosts)}
+        return hosts
 
-    def _with_other_nodes(self, hosts: Mapping[str, ClusterAddresses],
-                          pods: Sequence[str]) -> dict[str, ClusterAddresses]:
-        """Return the hosts of a filter, and set ``unknown_nodes``. ``pods``: the networks that this node knows."""
-        others = OtherNodes(self._node, self._of_run, hosts, ClusterAddresses(pods).joined(hosts.values()).pods,
-                            self._exported, self._families)
+    def _kept_hosts(self) -> dict[str, ClusterAddresses]:
+        """Return the hosts of the last run that are still nodes, by their names in the inventory."""
+        earlier = self._kept.present_hosts(set().union(*self._exported)) if self._kept else {}
+        staying = set().union(*(self._of_run.get(key, ()) for key in ("hosts", "unread", "exported", "inventory")))
+        return {name.removeprefix(AS_NODE): host for name, host in earlier.items()
+                if name.removeprefix(AS_NODE).removeprefix(LISTED) in staying
+                or (self._exported and name.startswith(AS_NODE))}
+
+    def _with_other_nodes(self, hosts: Mapping[str, ClusterAddresses], own: Sequence[str],
+                          pods: PodNetworks) -> dict[str, ClusterAddresses]:
+        """Return the hosts of a filter, and set ``unknown_nodes``. ``own``: the networks that this node shows."""
+        others = OtherNodes(self._node, self._of_run, hosts, pods, self._exported, self._families)
         routed = others.routed_hosts(self._kept.hosts if self._kept else {})
         if not self._of_run.get("may_lack"):
             self.unknown_nodes = others.problem(
                 routed, [entry["allow"] for entry in self._options.entries],
-                any(networks.of_whole_cluster(pods) for networks in self._by_family.values()))
+                any(networks.of_whole_cluster(own) for networks in self._by_family.values()))
         of_nodes = set().union(*self._exported)
         joined = [name for name, host in hosts.items()
                   if name and not name.startswith(LISTED) and of_nodes.intersection(host.nodes)]

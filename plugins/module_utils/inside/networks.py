@@ -51,7 +51,7 @@ POOLS, PROXY, CNI, CNI_OF_NODES, EXEMPTION = "pools", "kube-proxy", "cni", "cni 
 ENTRIES = "entries"
 #: ip-masq-agent exempts these by default, and many operators do.
 _PRIVATE_RANGES = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fd00::/8")
-_BLOCK_SIZES = ("/26", "/122")
+BLOCK_SIZES = ("/26", "/122")
 
 
 def covers(networks: Iterable[str], inner: str) -> bool:
@@ -186,7 +186,7 @@ class NodeNetworks:
             return True
         if route.gateway in self._nodes or any(name.startswith(("cali", "tunl0")) for name in route.interfaces):
             return True
-        return route.protocol == BIRD_PROTOCOL and route.network.endswith(_BLOCK_SIZES)
+        return route.protocol == BIRD_PROTOCOL and route.network.endswith(BLOCK_SIZES)
 
     def _unless_shown(self, shown: Sequence[str], kept: Sequence[str]) -> list[str]:
         """Return what a source keeps of the last run."""

@@ -22,7 +22,7 @@ from ..node_state.state import NodeState
 from .host_addresses import shown_addresses, uplinks_of
 from .links import outer_links
 from .networks import covers, local_pods
-from .peers import PeerRoutes, Peers
+from .peers import PeerRoutes, Peers, PodNetworks
 
 _Hosts = Mapping[str, ClusterAddresses]
 _REMEDY = ("Use the role node in a play with all nodes, where --limit can select some, or gather the facts of all "
@@ -32,9 +32,9 @@ _REMEDY = ("Use the role node in a play with all nodes, where --limit can select
 class OtherNodes:
     """The other nodes, as one node knows them. Raises ``NetfilterError``."""
 
-    def __init__(self, node: NodeState, of_run: Mapping[str, Any], hosts: _Hosts, pods: Sequence[str],
+    def __init__(self, node: NodeState, of_run: Mapping[str, Any], hosts: _Hosts, pods: PodNetworks,
                  exported: Sequence[Sequence[str]], families: Sequence[str]) -> None:
-        """``pods``: all known networks of pods. ``exported``: the addresses of each Node."""
+        """``exported``: the addresses of each Node."""
         self._node, self._of_run, self._hosts, self._pods, self._exported = node, of_run, hosts, pods, exported
         self._own = set(shown_addresses(node).senders)
         self._known = self._own.union(*(host.nodes for name, host in hosts.items() if name))
@@ -90,11 +90,10 @@ class OtherNodes:
         """``unread``: the known addresses of the nodes that were never read. Each link should have one of each."""
         for family in self._peers:
             addresses, by_link = sorted(text for text in unread if family_of(text) == family), self._subnets(family)
-            remembered = [text for text in self._remembered if family_of(text) == family]
             on_links = [[text for text in addresses if covers(subnets, text)] for subnets in by_link]
             nodes = max([*on_links, sorted(set(addresses).difference(*on_links))], key=len)
             closed = [subnet for subnets, on_link in zip(by_link, on_links)
-                      if len({*on_link, *filter(partial(covers, subnets), remembered)}) < len(nodes)
+                      if len({*on_link, *filter(partial(covers, subnets), self._remembered)}) < len(nodes)
                       for subnet in subnets if not all(covers(allow, subnet) for allow in allow_lists)]
             if closed and len(addresses) < len(nodes) * len(by_link):
                 yield (f"this node has a link to {first_names(closed)}. The run cannot know the addresses that the "
@@ -108,7 +107,7 @@ class OtherNodes:
             networks = {address.network for address in map(ip_interface, link.addresses)
                         if family_of(str(address.ip)) == family and not (address.is_loopback or address.is_link_local)}
             by_link.append(sorted(str(network) for network in networks
-                                  if network.num_addresses > 1 and not covers(self._pods, str(network))))
+                                  if network.num_addresses > 1 and not self._pods.has(str(network))))
         return list(filter(None, by_link))
 
 

@@ -20,10 +20,30 @@ from ..node_state.parts.network import NETWORK
 from ..node_state.parts.wireguard import WIREGUARD_DEVICES
 from ..node_state.state import NodeState
 from .links import POD_LINKS
-from .networks import covers
+from .networks import BLOCK_SIZES, covers
 
 #: The networks of the nodes of a cluster lie so close together, as the /24 of each node in a /16.
 _NODE_BITS = 8
+_OF_CALICO = (BIRD_PROTOCOL, FELIX_PROTOCOL)
+
+
+class PodNetworks(NamedTuple):
+    """The known networks of pods."""
+
+    networks: Sequence[str]
+    #: The subnets of nodes that lie in them, as most home networks do in Calico's default pool.
+    subnets: Sequence[str]
+
+    def has(self, text: str) -> bool:
+        """Return whether an address or a network is one of pods."""
+        return covers(self.networks, text) and not covers(self.subnets, text)
+
+    def is_for_pods(self, route: Route) -> bool:
+        """Return whether a route leads to pods. In a network that has subnets, a static one can lead to a further."""
+        if route.protocol in _OF_CALICO or route.network.endswith(BLOCK_SIZES):
+            return self.has(route.network)
+        return covers([network for network in self.networks
+                       if not any(covers([network], subnet) for subnet in self.subnets)], route.network)
 
 
 class Peers(NamedTuple):
@@ -49,18 +69,18 @@ class PeerRoutes:
                      for address in map(ip_interface, link.addresses) if not address.is_link_local]
         self._routes = [route for route in routes if not route.network.endswith("/0") and self._leaves_node(route)]
 
-    def peers(self, pod_networks: Sequence[str]) -> Peers:
+    def peers(self, pods: PodNetworks) -> Peers:
         """Return the nodes to which the routes into some networks lead."""
         addresses: set[str] = set()
         hidden, of_calico, unlisted = set(), set(), []
         for route in self._routes:
-            if not covers(pod_networks, route.network):
+            if not pods.is_for_pods(route):
                 if route.gateway and self._is_beside_own(route):
                     unlisted.append(route)
-            elif ends := set(self._ends(route, pod_networks)):
+            elif ends := set(self._ends(route, pods)):
                 addresses |= ends
             else:
-                (of_calico if route.protocol in (BIRD_PROTOCOL, FELIX_PROTOCOL) else hidden).add(route.network)
+                (of_calico if route.protocol in _OF_CALICO else hidden).add(route.network)
         # Calico gives a node any number of blocks.
         return Peers(addresses, [*sorted(hidden), *sorted(of_calico)[:1]], unlisted)
 
@@ -78,7 +98,7 @@ class PeerRoutes:
         return any(own.prefixlen == network.prefixlen > _NODE_BITS and own.num_addresses > 1
                    and own.supernet(_NODE_BITS).overlaps(network) for own in self._own)
 
-    def _ends(self, route: Route, pod_networks: Sequence[str]) -> Iterator[str]:
+    def _ends(self, route: Route, pods: PodNetworks) -> Iterator[str]:
         for gateway, link in route.next_hops:
             address = gateway
             if self._kind(link) == "vxlan":
@@ -89,7 +109,7 @@ class PeerRoutes:
                 address = peer.address if peer else ""
             elif gateway in self._routers:
                 continue
-            if address and not (ip_address(address).is_link_local or covers(pod_networks, address)):
+            if address and not (ip_address(address).is_link_local or pods.has(address)):
                 yield address
 
     @cached_property

@@ -97,7 +97,7 @@ class NodeModules:
             selection=self._selection_request(is_first, has_saves), **for_real_run,
             sources=self._sources_request(has_saves),
             plain_names=self._names_request(has_saves), hosts=self._hosts_request(is_first, has_saves))
-        self.hosts = self.hosts or plain(fields["hosts"])
+        self._keep_hosts(plain(fields["hosts"]))
         record.used_names = plain(fields["used_names"])
         self._keep_notes(plain(fields["noted_runs"]), request)
         record.seconds, record.python = time.monotonic() - start, self.steps.python
@@ -119,6 +119,9 @@ class NodeModules:
         settings = self.settings
         return {"state_dir": settings.state_dir, "asks_for_proxy": is_first and settings.may_keep_proxy,
                 "asks_for_stored": is_first and settings.asks_for_stored, "without_input": list(settings.without_input)}
+
+    def _keep_hosts(self, answer: dict[str, Any] | None) -> None:
+        self.hosts = self.hosts or answer
 
     def _hosts_request(self, is_first: bool, has_saves: bool) -> dict[str, Any] | None:
         """Return what the node needs to answer with :attr:`hosts`. The filters of other hosts may need it."""

@@ -196,8 +196,9 @@ def test_without_nodes_the_hosts_of_the_play_are_the_nodes_whatever_the_limit_is
             masquerade(host, "CNI-" + "a" * 24, f"-d 10.244.{number}.0/24 -j ACCEPT", "-j MASQUERADE")
         (tmp_path / "host_vars").mkdir(exist_ok=True)
         # The third host has no entry, so only the others can ask it.
-        for name in ("node1", "node2"):
-            fleet.write(f"host_vars/{name}.yml", {"node_egress": ENTRIES})
+        for number in (1, 2):
+            fleet.write(f"host_vars/node{number}.yml",
+                        {"node_egress": [{**ENTRIES[0], "from": f"10.244.{number}.0/24"}]})
         expected = (["10.244.1.0/24", "10.244.2.0/23"], ["192.0.2.11", "192.0.2.12", "192.0.2.13"])
         fleet.role("node", "--limit", "node1").ok()
         assert inside_of(fleet.nodes["node1"]) == expected

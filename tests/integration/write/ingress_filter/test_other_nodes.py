@@ -138,6 +138,16 @@ def test_routes_and_tunnels_show_nodes_but_no_router(single):
     assert let_in(node) == {"198.51.100.13"}
 
 
+def test_a_pool_around_the_subnet_of_the_nodes_has_other_routes_too(single):
+    single.node.exec("ip", "-batch", "-", text=f"""route add default via {OFFICE}
+        route add 198.51.7.64/26 via {NEIGHBOUR} proto bird
+        route add 198.51.8.0/24 via 198.51.100.9
+        route add 198.51.9.0/24 via {OFFICE}""")
+    single.write([{"ports": [SERVER_PORT], "allow": []}], pod_networks=["10.244.0.0/16", "198.51.0.0/16"],
+                 run_addresses=ALONE)
+    assert let_in(single.node) == {NEIGHBOUR}
+
+
 def test_a_run_fails_only_if_it_cannot_know_a_node(single):
     def problem(allow=(), networks=("10.244.0.0/16",), **of_run):
         return single.run([{"ports": [SERVER_PORT], "allow": list(allow)}], check=True, pod_networks=list(networks),
