@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ..cluster.inside import ClusterAddresses
 from ..exposure.model import Row, Way, WayKind
@@ -66,12 +66,13 @@ class WayComparison:
     """The ways in of one family. Raises ``NetfilterError``."""
 
     def __init__(self, states: tuple[NodeState, NodeState], change: FamilyChange, opened: Ranges,
-                 ports: Collection[int] | None) -> None:
+                 ports: Collection[int] | None, objects: Sequence[Any] = ()) -> None:
         """``states``: before and after the run. ``opened``: the addresses that count as inside without being pods.
 
-        ``ports``: those whose other rules change. None if the run changes only the filter.
+        ``ports``: those whose other rules change. None if the run changes only the filter. ``objects``: see
+        ``Exposure``.
         """
-        self.change, self._states, self._ports = change, states, ports
+        self.change, self._states, self._ports, self._objects = change, states, ports, objects
         self._inside = (change.before.inside, subtract(change.intended.inside, opened), change.after.inside)
         old, new = (inner_addresses(part, INGRESS_MODULE) for part in (change.old_part, change.new_part))
         # The network of a node that leaves is not worth a line for each port.
@@ -87,7 +88,7 @@ class WayComparison:
         machines = union([change.host.local, *map(network_ranges, self._nodes)])
         pods = change.names(union([self._pod_networks, subtract(self._cluster, machines)]))
         return Exposure(AssumedState(state).with_table(family, TABLE, table), family,
-                        ClusterAddresses(pods, self._nodes), self._pod_names)
+                        ClusterAddresses(pods, self._nodes), self._pod_names, self._objects)
 
     @cached_property
     def _pod_names(self) -> dict[str, str]:

@@ -28,7 +28,7 @@ from ..trace.model.values import network_ranges
 from .changed_ways import WayComparison
 from .way_rows import WayRows, ports_text
 
-#: A range with so many ports is meant for no single program, so a way at another address says nothing about it.
+#: An entry or a floating IP with so many ports is meant for no single program. It shares one with others by chance.
 _WIDE_RANGE = 1000
 
 
@@ -99,6 +99,10 @@ def idle_entries(covers: dict[str, EntryCover]) -> Iterator[Harm]:
                        "its address and its protocol", Cause.EDIT, identity="protects nothing")
 
 
+def _is_wide(ports: Ranges) -> bool:
+    return sum(end - first for first, end in intervals(ports)) >= _WIDE_RANGE
+
+
 class _KnownWays:
     """The ways in of one family after a run."""
 
@@ -126,7 +130,7 @@ class _KnownWays:
         """Yield the open ways with these port numbers about which no entry decides."""
         near = [way._replace(ports=intersect(way.ports, ports))
                 for keys in unused for _protocol, ports in ports_by_protocol(keys) for way in self._with_ports(ports)
-                if ports[1] - ports[0] < _WIDE_RANGE or intersect(way.addresses, gate.addresses)]
+                if not (_is_wide(ports) or _is_wide(way.ports)) or intersect(way.addresses, gate.addresses)]
         after, texts = self._comparison.change.after, WayRows(self._comparison)
         for row in self._comparison.planned.rows(near) if near else ():
             way = row.way

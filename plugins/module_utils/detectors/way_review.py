@@ -55,9 +55,9 @@ class WayReview:
         last_pods = cache(self._last_pods)
         self._networks = {change: PodNetworkChange(node, change, self._input, last_pods)
                           for change in self._changes if self._input}
-        states = node, AssumedState(node).after(others)
+        states, objects = (node, AssumedState(node).after(others)), self._input.objects if self._input else ()
         self._comparisons = [WayComparison(states, change, union(self._opened(change).values()),
-                                           ports.get(change.host.family)) for change in self._changes]
+                                           ports.get(change.host.family), objects) for change in self._changes]
         #: Those of the families in which the filter stays as it is.
         self._further = [
             WayComparison(states, FamilyChange(node, family, (node.own_table(family),) * 2, None), (), ports[family])
@@ -135,7 +135,7 @@ class WayReview:
                 "harms": [harm.text for harm in self.harms if harm.subject == entry], "protects": protects}
 
 
-def unknown_ways(error: NetfilterError, is_of_filter: bool) -> dict[str, Any]:
+def unknown_ways(error: Exception, is_of_filter: bool) -> dict[str, Any]:
     """Return the fields if the review has failed. The comparison of traffic has the gap for other modules."""
     fields: dict[str, Any] = {}
     if is_of_filter:

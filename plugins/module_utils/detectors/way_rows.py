@@ -48,12 +48,13 @@ class WayRows:
 
     def _row(self, sign: str, part: ComparedWay, ways: Sequence[Way], clients: Ranges) -> WayRow:
         before, after = self._count(part.clients[PRESENT]), self._count(part.clients[AFTER])
+        keys = union(port_keys(way.protocol, way.ports) for way in ways)
         return WayRow(
             sign, self._change.host.family, self.address_of(part.way), ports_text(ways), self._leads_to(part.way),
             part.way.kind.value, before, after, "" if None in (before, after) else self.clients_text(clients),
             self.clients_text(part.clients[PRESENT]), self.clients_text(part.clients[AFTER]), part.gates[PRESENT].name,
             part.gates[AFTER].name, part.is_new, part.is_gone, part.doubt, self._change.names(part.pods)[:_MOST_PODS],
-            [*islice(self._others(part, ways), _MOST_OTHERS), *self._routed] if part.pods else [])
+            [*islice(self._others(part, keys), _MOST_OTHERS), *self._routed] if part.pods else [], keys)
 
     def _count(self, clients: Ranges) -> int | None:
         """Return the size of the networks that have these clients; None for everybody."""
@@ -93,9 +94,9 @@ class WayRows:
         return [OpenWay(address_text(row), "", "", row.way.kind.value, "neighbours with a route of their own"
                         + (", perhaps" if row.doubt else "")) for row in rows if row.open_to or row.possible]
 
-    def _others(self, part: ComparedWay, ways: Iterable[Way]) -> Iterator[OpenWay]:
+    def _others(self, part: ComparedWay, keys: Ranges) -> Iterator[OpenWay]:
         """Yield the other ways to the pods of a row that are open after the run."""
-        keys, (rows, index) = union(port_keys(way.protocol, way.ports) for way in ways), self._open_rows
+        rows, index = self._open_rows
         alike: dict[tuple[Way, str], list[Way]] = defaultdict(list)
         for row in map(rows.__getitem__, index.overlapping(part.pods)):
             if not (intersect(row.way.addresses, part.way.addresses)

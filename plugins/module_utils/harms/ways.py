@@ -52,15 +52,18 @@ class WayRow(NamedTuple):
     pods: Sequence[str]
     #: The other ways to these pods on the same node.
     others: Sequence[OpenWay]
+    #: Its protocols and ports as ranges of ``port_key``.
+    port_keys: tuple[int, ...] = ()
 
     def as_json(self) -> dict[str, Any]:
         """Return the item."""
-        return {**self._asdict(), "others": [way._asdict() for way in self.others]}
+        return {**self._asdict(), "others": [way._asdict() for way in self.others],
+                "port_keys": list(self.port_keys)}
 
     @classmethod
     def from_json(cls, fields: Mapping[str, Any]) -> WayRow:
         """Read an item."""
-        return cls(**{**fields, "pods": tuple(fields["pods"]),
+        return cls(**{**fields, "pods": tuple(fields["pods"]), "port_keys": tuple(fields["port_keys"]),
                       "others": tuple(OpenWay(**way) for way in fields["others"])})
 
 

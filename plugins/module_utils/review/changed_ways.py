@@ -6,16 +6,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from ..harms.harm import HARMS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import FLOATING_IP_MODULE, INGRESS_MODULE
 from ..reconcile.dataplane import DataplanePlan
-from ..reconcile.own_table.dataplane import OwnTablePlan
 from ..reconcile.owner import SERVICE_MODULE
 from ..runs.module_run import validated_run
 from ..runs.steps import StepsRun
+
+if TYPE_CHECKING:
+    from ..reconcile.own_table.dataplane import OwnTablePlan
 
 
 def add_changed_ways(run: StepsRun) -> None:
@@ -27,7 +29,8 @@ def add_changed_ways(run: StepsRun) -> None:
     from ..detectors.frontends import changed_ports
 
     ports = {name: changed for name in (SERVICE_MODULE, FLOATING_IP_MODULE)
-             if name in checked and (traffic := run.results[name].get("traffic"))
+             if name in checked and not checked[name].context.options.saves
+             and (traffic := run.results[name].get("traffic"))
              and (changed := changed_ports(name, traffic, checked[name].result.plans))}
     names = [name for name in (INGRESS_MODULE, *ports) if name in checked]
     if not names:
@@ -35,11 +38,11 @@ def add_changed_ways(run: StepsRun) -> None:
     from ..detectors.way_review import WayReview, unknown_ways
 
     options = {step["module"]: run.options_of(step) for step in run.steps}
-    of_filter = cast(OwnTablePlan, checked[INGRESS_MODULE].result.plans[0]) if INGRESS_MODULE in checked else None
+    of_filter = cast("OwnTablePlan", checked[INGRESS_MODULE].result.plans[0]) if INGRESS_MODULE in checked else None
     try:
         fields = WayReview(checked[names[0]].context, of_filter, _plans(run, list(ports), options),
                            _joined(ports.values()), options.get(FLOATING_IP_MODULE, {}).get("mappings")).fields()
-    except NetfilterError as error:
+    except (NetfilterError, ValueError) as error:
         fields = unknown_ways(error, of_filter is not None)
     result = run.results[names[0]]
     if harms := [*result.get(HARMS, ()), *fields.get(HARMS, ())]:

@@ -12,6 +12,7 @@ from ....module_utils.harms.cause import Cause
 from ....module_utils.harms.harm import Harm, HarmKind
 from ....module_utils.harms.ways import WayRow, place_of
 from ....module_utils.trace.compare.effects import LOSSES, Effect
+from ....module_utils.trace.model.ranges import intersect
 from .evidence import HostEvidence
 
 
@@ -23,24 +24,31 @@ def without_busy_entries(harms: Iterable[Harm], hosts: Mapping[str, HostEvidence
 
 def escaped_ways(hosts: Mapping[str, HostEvidence]) -> Iterator[Harm]:
     """Yield the ways that an entry has limited, and that move to a port, an address or a host without one."""
-    limited = _ended_ways(hosts)
-    for host, row in ((host, row) for host, evidence in hosts.items() for row in evidence.way_rows):
-        earlier = [old for key in _keys(row) for old in limited.get(key, ())] if row.is_new else []
-        for entry in sorted({old.entry_before for old in earlier if _is_wider(row, old)}):
+    ended = _by_key(row for evidence in hosts.values() for row in evidence.way_rows
+                    if row.is_gone and row.entry_before and row.addresses_before is not None)
+    for host, evidence in hosts.items() if ended else ():
+        new = _by_key(row for row in evidence.way_rows if row.is_new)
+        moves = {(old.entry_before, row): None for key in new.keys() & ended.keys() for old in ended[key]
+                 for row in _successors(old, new[key]) if _is_wider(row, old)}
+        for entry, row in sorted(moves, key=lambda move: (move[0], move[1].address, move[1].port)):
             yield Harm(HarmKind.OPENED, entry, f"{row.leads_to} moves to {place_of(row.address, row.port, row.family)}"
                        f", which is open to {row.after}", Cause.BLOCKED_CLIENT,
                        refused_by=(LOSSES, Effect.UNBLOCKED.value), identity=f"moves to {row.address} {row.port}",
                        hosts=(host,))
 
 
-def _ended_ways(hosts: Mapping[str, HostEvidence]) -> dict[tuple[str, str, str], list[WayRow]]:
-    """Return the ways that end and that an entry has limited, by each of their keys."""
-    limited = defaultdict(list)
-    for row in (row for evidence in hosts.values() for row in evidence.way_rows):
-        if row.is_gone and row.entry_before and row.addresses_before is not None:
-            for key in _keys(row):
-                limited[key].append(row)
-    return limited
+def _by_key(rows: Iterable[WayRow]) -> dict[tuple[str, str, str], list[WayRow]]:
+    by_key = defaultdict(list)
+    for row in rows:
+        for key in _keys(row):
+            by_key[key].append(row)
+    return by_key
+
+
+def _successors(old: WayRow, new: list[WayRow]) -> list[WayRow]:
+    """Return the new ways with its ports. Without any, it has another port: one with an entry, if there is such."""
+    return ([row for row in new if intersect(row.port_keys, old.port_keys)]
+            or [row for row in new if row.entry_after] or new)
 
 
 def _is_wider(new: WayRow, old: WayRow) -> bool:
@@ -48,5 +56,6 @@ def _is_wider(new: WayRow, old: WayRow) -> bool:
 
 
 def _keys(row: WayRow) -> list[tuple[str, str, str]]:
-    """Return what stays when a way moves: its Service or pod, or else its address and port."""
-    return [(row.family, row.kind, row.leads_to), *([(row.family, row.address, row.port)] if row.address else ())]
+    """Return what stays when a way moves: its Service or pod, or its floating IP."""
+    texts = [row.leads_to, row.address] if row.kind == "floating-ip" else [row.leads_to]
+    return [(row.family, row.kind, text) for text in texts if text]

@@ -9,6 +9,7 @@ import json
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.harms.harm import harms_in
+from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.role.api_route import _route
 from support.networks.addressed_node import cluster_node
 from support.networks.filtered_node import NEIGHBOUR, NODE, NODE_PORT, POD, SERVER_PORT, SERVICES, filtered_node
@@ -63,6 +64,14 @@ def test_harmless_edits_pass(site):
     renamed = check(site, [{**WEB, "name": "shop"}, REST, STOPPED])
     assert [(edit["entry"], edit["change"]) for edit in renamed["ingress_edits"]] == [("shop", "was called web")]
     assert rows(renamed) == [] and "exposure_changes" not in check(site, WRITTEN)
+
+
+def test_a_floating_ip_with_all_ports_says_nothing_about_an_entry_for_a_stopped_program(site):
+    mapping = {"module": floating_ip, "families": ["ipv4"], "mappings": [{"external": "192.0.2.25", "internal": POD}]}
+    assert site.node.module(**mapping)["changed"]
+    result = check(site, [*WRITTEN, {"ports": [9200], "allow": []}])
+    site.node.module(**mapping, state="absent")
+    assert not result.get("failed"), result["msg"]
 
 
 def test_a_few_small_networks_open_without_a_question(site):

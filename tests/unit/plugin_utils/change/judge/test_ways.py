@@ -15,11 +15,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.ingres
 
 OFFICE = "198.51.100.0/24"
 CLOSED = WayRow(CLOSES, "ipv4", "", "30080/tcp", "Service shop/web", "node-port", None, 256, "", "everybody", OFFICE,
-                "", "web", False, False, "", ("10.244.1.5",), ())
+                "", "web", False, False, "", ("10.244.1.5",), (), (30080, 30081))
 GONE = CLOSED._replace(addresses_before=256, addresses_after=0, before=OFFICE, after="", entry_before="web",
                        is_gone=True)
 NEW = CLOSED._replace(change=OPENS, port="30081/tcp", addresses_before=0, addresses_after=None, before="",
-                      after="everybody", entry_after="", is_new=True)
+                      after="everybody", entry_after="", is_new=True, port_keys=(30081, 30082))
 
 
 def host(*rows, **more):
@@ -33,6 +33,8 @@ def refused(**hosts):
 def test_a_limited_way_must_not_move_to_a_place_without_an_entry():
     assert refused(node1=host(GONE), node2=host(NEW)) == [("web", ("node2",))]
     assert refused(node1=host(NEW)) == refused(node1=host(GONE, NEW._replace(entry_after="other"))) == []
+    # Its other ports were open before.
+    assert refused(node1=host(GONE), node2=host(NEW, NEW._replace(entry_after="web", port_keys=GONE.port_keys))) == []
 
 
 def test_an_entry_that_protects_a_way_on_any_host_is_not_idle():
