@@ -18,6 +18,7 @@ _ADDRESS = r"\d+(?:\.\d+){3}"
 _HOSTS = re.compile(r"(?: on node(\d|\[[\d,-]+\]))?(?: \(together with .*\))?$")
 #: These lines name no connection that changes.
 _WITHOUT_CONNECTIONS = re.compile(r"by default: |from [^:]+: |node\S+ must be written|(node\S+, )?egress addresses: |"
+                                  r"it has no new pods, |this node has a route to pods |"
                                   r"it contains |the (egress entry|floating IP) .* (comes first|takes its connections)")
 
 
