@@ -13,7 +13,7 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.nftables.own_table import FLOATING_IP_MODULE, INGRESS_MODULE
 from ..reconcile.dataplane import DataplanePlan
 from ..reconcile.owner import SERVICE_MODULE
-from ..runs.module_run import validated_run
+from ..runs.module_run import OpenResult, validated_run
 from ..runs.steps import StepsRun
 
 if TYPE_CHECKING:
@@ -23,15 +23,7 @@ if TYPE_CHECKING:
 def add_changed_ways(run: StepsRun) -> None:
     """Give the rows and their harms to the result of ``ingress_filter``, or else to that of the first other module."""
     checked = {name: result for name, result in run.open_results.items() if not run.has_failed(name)}
-    if not checked:
-        return
-    # A run without changes loads no code that compares traffic.
-    from ..detectors.frontends import changed_ports
-
-    ports = {name: changed for name in (SERVICE_MODULE, FLOATING_IP_MODULE)
-             if name in checked and not checked[name].context.options.saves
-             and (traffic := run.results[name].get("traffic"))
-             and (changed := changed_ports(name, traffic, checked[name].result.plans))}
+    ports = _changed_ports(run, checked) if checked else {}
     names = [name for name in (INGRESS_MODULE, *ports) if name in checked]
     if not names:
         return
@@ -48,6 +40,17 @@ def add_changed_ways(run: StepsRun) -> None:
     if harms := [*result.get(HARMS, ()), *fields.get(HARMS, ())]:
         fields[HARMS] = harms
     result.update(fields)
+
+
+def _changed_ports(run: StepsRun, checked: Mapping[str, OpenResult]) -> dict[str, dict[str, set[int]]]:
+    """Return the result of ``changed_ports`` for each module that can change a way in."""
+    # A run without changes loads no code that compares traffic.
+    from ..detectors.frontends import changed_ports
+
+    return {name: changed for name in (SERVICE_MODULE, FLOATING_IP_MODULE)
+            if name in checked and not checked[name].context.options.saves
+            and (traffic := run.results[name].get("traffic"))
+            and (changed := changed_ports(name, traffic, checked[name].result.plans))}
 
 
 def _joined(by_module: Iterable[Mapping[str, set[int]]]) -> dict[str, set[int]]:
