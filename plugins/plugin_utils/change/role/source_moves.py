@@ -133,8 +133,10 @@ def source_items(variables: Mapping[str, Any], review: str, is_first: bool,
         return {}
     action = HOLD if is_first else RELEASE
     hosts = [str(host) for host in (not is_first and last_hosts) or variables["ansible_play_batch"]]
+    key = _key(variables, review, action)
     # A second canary includes these tasks again.
-    if _key(variables, review, action) in STATE.source_steps:
+    if key in STATE.source_steps or not once_per_run(f"need of sources {key}", (),
+                                                     lambda _path: _Move(variables, review).needs(action)):
         return {}
     item = {"title": f"{action} the source addresses of pods", "tasks": f"{action}_sources.yml", "hosts": hosts}
     return dict.fromkeys(hosts, item)
@@ -176,6 +178,12 @@ class _Move:
         """Those of them that no pod has after the run."""
         return sorted(set(self.held).difference(*(noted.after for noted in self._noted.values())))
 
+    def needs(self, action: str) -> bool:
+        """Return whether the tasks before or after the batches may have something to do."""
+        if action == RELEASE:
+            return bool(self.ended) and not (self._is_check or self._fleet.is_partial)
+        return bool(self.targets(ASK) or self.targets(HOLD) or (self.held and not self._is_check))
+
     def targets(self, action: str) -> list[str]:
         """Return the hosts that take a step now."""
         entries = current_entries()
@@ -183,8 +191,7 @@ class _Move:
             return []
         filters = {*self._fleet.filters, *(host for host, noted in self._noted.items() if noted.admitted is not None)}
         if action == RELEASE:
-            is_complete = not (self._is_check or self._fleet.is_partial) and self._is_written()
-            return sorted(filters.intersection(self._all)) if is_complete and self.ended else []
+            return sorted(filters.intersection(self._all)) if self.needs(RELEASE) and self._is_written() else []
         lacking = sorted(host for host in filters if self._may_lack(host, self.beginning))
         if action == HOLD:
             return [] if self._is_check else [host for host in lacking if host in self._remaining]

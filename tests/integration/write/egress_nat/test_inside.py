@@ -27,6 +27,8 @@ from support.samples.builders import kubernetes_node, running_pod
 
 ALL, PARTNER = "10.244.0.0/16", "198.51.100.0/24"
 ENTRIES = [{"from": ALL, "address": "keep"}]
+#: This entry does not show the network of all pods.
+OF_SOME_PODS = {"from": "10.244.1.0/25", "address": "keep"}
 MODULES = {"egress_nat": (egress_nat, {"entries": ENTRIES}), "floating_ip": (floating_ip, {
     "mappings": [{"external": "192.0.2.25", "internal": "10.244.1.10", "outgoing": True}]})}
 
@@ -142,7 +144,7 @@ def test_healing_follows_a_new_pool_of_felix_once_it_has_pods(host, tmp_path):
 @pytest.mark.slow
 def test_a_run_warns_if_it_knows_only_the_networks_of_the_present_nodes(host, tmp_path):
     runs = Runs(host, tmp_path)
-    runs.options["entries"] = [{"from": "10.244.1.0/25", "address": "keep"}]
+    runs.options["entries"] = [OF_SOME_PODS]
     assert "Set pod_networks" in str(runs.write([node_object(1)])["warnings"])
     assert not runs.write([node_object(1)], pod_networks=[ALL]).get("warnings")
     assert not runs.write([node_object(1)], entries=[{**ENTRIES[0], "to": [PARTNER]}]).get("warnings")
@@ -213,7 +215,7 @@ def test_without_nodes_the_hosts_of_the_play_are_the_nodes_whatever_the_limit_is
 @pytest.mark.slow
 def test_an_exported_pod_of_another_node_outside_all_networks_stops_the_run(tmp_path):
     with ExitStack() as stack:
-        fleet = fleet_of(stack, tmp_path, node_cluster="cluster.json", node_egress=[{**ENTRIES[0], "to": [PARTNER]}])
+        fleet = fleet_of(stack, tmp_path, node_cluster="cluster.json", node_egress=[{**OF_SOME_PODS, "to": [PARTNER]}])
         fleet.write("cluster.json", {"kind": "List", "items": [
             *map(node_object, (1, 2, 3)), running_pod("shop/app", "node2", "10.244.77.10")]})
         fleet.role("node", "--limit", "node1").failed("no known network of pods has 10.244.77.10")
