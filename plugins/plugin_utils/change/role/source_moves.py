@@ -189,14 +189,17 @@ class _Move:
         entries = current_entries()
         if any(why_not(entries, host, JournalStep.BATCH) for host in self.batch):
             return []
-        filters = {*self._fleet.filters, *(host for host, noted in self._noted.items() if noted.admitted is not None)}
         if action == RELEASE:
-            return sorted(filters.intersection(self._all)) if self.needs(RELEASE) and self._is_written() else []
-        lacking = sorted(host for host in filters if self._may_lack(host, self.beginning))
+            return sorted(self._filters().intersection(self._all)) if self.needs(RELEASE) and self._is_written() else []
+        beginning = self.beginning
+        lacking = {host for host in self._filters() if self._may_lack(host, beginning)}
         if action == HOLD:
-            return [] if self._is_check else [host for host in lacking if host in self._remaining]
+            return [] if self._is_check else sorted(lacking.intersection(self._remaining))
         # The containers of Molecule stand in for real hosts, which it must not reach.
-        return [] if self._has_containers else [host for host in lacking if host not in self._remaining]
+        return [] if self._has_containers else sorted(lacking.difference(self._remaining))
+
+    def _filters(self) -> set[str]:
+        return {*self._fleet.filters, *(host for host, noted in self._noted.items() if noted.admitted is not None)}
 
     def _may_lack(self, host: str, addresses: Collection[str]) -> bool:
         if host not in self._looked:

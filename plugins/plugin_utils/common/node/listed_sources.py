@@ -41,7 +41,7 @@ def read_listed(task: Any, variables: Variables, export: str) -> ListedSources:
     """Return the answer for the play of a task. It is slow in a large inventory. ``export``: may be empty."""
     in_play = set(map(str, variables.raw["ansible_play_hosts_all"]))
     beyond = hosts_beyond_limit(variables, task)
-    addresses, filters, unread = set(), [], set(beyond)
+    addresses, filters, unread = set[str](), [], set(beyond)
     for host, of_host in _nodes(variables, in_play | beyond, export):
         if host not in in_play:
             unread.add(host)
