@@ -51,13 +51,15 @@ def against_table(rows: Sequence[_Row], seen: Seen) -> list[str]:
     ways = dict.fromkeys(way for way, _client in seen)
     faults = [fault for way in ways if way.kind not in _ROUTED_WAYS for fault in _of_way(rows, way, seen)]
     faults += [f"the table has a way that does not exist: {row}" for row in rows
-               if row["kind"] != _ROUTED_ROW and row["open_to"] != [] and not any(
-                   _is_at(row, way) or (way.has_all_ports and row["address"] == way.address) for way in ways)]
-    for way in (way for way in ways if way.kind in _ROUTED_WAYS and seen[way, NEIGHBOUR]):
+               if row["kind"] != _ROUTED_ROW and row["open_to"] != [] and not _is_drawn(row, ways)]
+    return [*faults, *_of_routed_ways(rows, seen)]
+
+
+def _of_routed_ways(rows: Sequence[_Row], seen: Seen) -> Iterator[str]:
+    for way in (way for way, client in seen if way.kind in _ROUTED_WAYS and client == NEIGHBOUR and seen[way, client]):
         said = [row["open_to"] for row in rows if (row["host"], row["kind"]) == (f"node{way.node}", _ROUTED_ROW)]
         if not _has_client(said, way, NEIGHBOUR):
-            faults.append(f"the neighbour gets in at {way}, but the table has {said}")
-    return faults
+            yield f"the neighbour gets in at {way}, but the table has {said}"
 
 
 def _of_way(rows: Sequence[_Row], way: Way, seen: Seen) -> Iterator[str]:
@@ -69,6 +71,10 @@ def _of_way(rows: Sequence[_Row], way: Way, seen: Seen) -> Iterator[str]:
     for client in CLIENTS:
         if seen[way, client] != _has_client(said, way, client):
             yield f"the {client} {_fate(seen[way, client])} at {way}, but the table has {said}"
+
+
+def _is_drawn(row: _Row, ways: Iterable[Way]) -> bool:
+    return any(_is_at(row, way) or (way.has_all_ports and row["address"] == way.address) for way in ways)
 
 
 def _has_client(lists: Iterable[Sequence[str] | None], way: Way, client: str) -> bool:

@@ -107,7 +107,7 @@ def draw_layout(chance: random.Random, seed: int) -> Layout:
             pools[SECOND_POOL] = chance.random() < 0.6
             pods.append(Pod("billing/late-0", chance.choice(NUMBERS), 30, SECOND_POOL))
         exempted_client = chance.choice(["", "", *CLIENTS[:2]])
-        nat_addresses = {number: chance.choice(["eth0", "routed"]) for number in NUMBERS if chance.random() < 0.25}
+        nat_addresses = _draw_nat_addresses(chance)
     return Layout(
         network=network, backend=chance.choice(["nft", "nft", "legacy"]),
         proxy_mode=chance.choice(["iptables", "iptables", "nftables"]),
@@ -119,6 +119,10 @@ def draw_layout(chance: random.Random, seed: int) -> Layout:
         services=[_draw_service(chance, name, number, apps) for number, name in enumerate(("web", "db"), 80)],
         firewall=[_draw_rule(chance) for _rule in range(chance.choice([0, 2, 4]))],
         has_export=network == OWN or chance.random() < 0.5)
+
+
+def _draw_nat_addresses(chance: random.Random) -> dict[int, str]:
+    return {number: chance.choice(["eth0", "routed"]) for number in NUMBERS if chance.random() < 0.25}
 
 
 def _draw_service(chance: random.Random, name: str, number: int, apps: Sequence[Pod]) -> Service:

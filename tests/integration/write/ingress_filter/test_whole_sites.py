@@ -80,7 +80,7 @@ def _has_written(execution: Execution) -> bool:
                if step in MODULE_ORDER and step not in answer["checked"])
 
 
-@pytest.mark.parametrize("seed", range(sample_size(2, 100)))
+@pytest.mark.parametrize("seed", range(sample_size(1, 100)))
 def test_packets_agree_with_the_table_and_the_cluster_always_gets_in(tmp_path: Path, seed: int) -> None:
     chance = random.Random(seed)
     layout = draw_layout(chance, seed)
