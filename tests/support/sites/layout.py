@@ -86,6 +86,13 @@ class Layout:
     firewall: Sequence[FirewallRule]
     has_export: bool
 
+    def addresses(self, plan: Addresses, number: int) -> list[str]:
+        """Return the addresses that a node has, with that of its Node first."""
+        addresses = [plan.node(number, link) for link in self.links[number]]
+        if plan.family == IPV4 and self.nat_addresses.get(number) == "eth0":
+            addresses.append(self.nat_address(number))
+        return addresses
+
     def nat_address(self, number: int) -> str:
         """Return the ``natOutgoingAddress`` of a node; an empty text if it has none."""
         return self.plans[0].at(self.nat_addresses[number], 30 + number) if number in self.nat_addresses else ""

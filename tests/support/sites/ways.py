@@ -50,8 +50,7 @@ def ways_in(layout: Layout, written: Written) -> list[Way]:
 
 def _of_nodes(layout: Layout, plan: Addresses) -> Iterator[Way]:
     for number, protocol in product(NUMBERS, _PROTOCOLS):
-        for link in layout.links[number]:
-            address = plan.node(number, link)
+        for address in layout.addresses(plan, number):
             yield from (Way(LISTENER, number, plan, address, port, protocol) for port in layout.listeners[number])
             if any(pod.node == number for pod in layout.host_port_pods):
                 yield Way("host port", number, plan, address, HOST_PORT, protocol)
@@ -67,8 +66,8 @@ def _of_service(layout: Layout, plan: Addresses, service: Service) -> Iterator[W
     if service.kind != "ClusterIP":
         for number in NUMBERS:
             # By default, nftables mode has node ports only at the addresses of the Node.
-            for link in layout.links[number][:1 if layout.proxy_mode == "nftables" else 2]:
-                yield Way("node port", number, plan, plan.node(number, link), service.node_port, service.protocol,
+            for address in layout.addresses(plan, number)[:1 if layout.proxy_mode == "nftables" else None]:
+                yield Way("node port", number, plan, address, service.node_port, service.protocol,
                           CLIENTS if number in serving else (), number in serving)
 
 
@@ -83,7 +82,7 @@ def _of_floating_ips(plan: Addresses, written: Written) -> Iterator[Way]:
 
 def gets_in(layout: Layout, written: Written, way: Way, client: str) -> bool | None:
     """Return whether an outside client must get in; None if that depends on the firewall."""
-    own = [way.plan.node(way.node, link) for link in layout.links[way.node]]
+    own = layout.addresses(way.plan, way.node)
     connection = Connection(way.plan.client(client), way.address, way.port, way.protocol)
     if client not in way.serves or Filter(written[way.node].ingress, own).keeping_out(connection):
         return False
