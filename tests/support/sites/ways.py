@@ -58,6 +58,8 @@ def _of_nodes(layout: Layout, plan: Addresses) -> Iterator[Way]:
 
 def _of_service(layout: Layout, plan: Addresses, service: Service) -> Iterator[Way]:
     serving = {pod.node for pod in service.endpoints} if service.is_local else NUMBERS
+    # A node port passes a pod that keeps its address on to any endpoint without masquerading, so the reply can miss it.
+    may_bypass = service.is_local and len(service.endpoints) > 1
     yield Way(CLUSTER_IP, service.gateway, plan, plan.at("services", service.number), 80, service.protocol)
     if service.kind != "NodePort":
         clients = tuple(service.only_for or CLIENTS) if service.gateway in serving else ()
@@ -68,7 +70,7 @@ def _of_service(layout: Layout, plan: Addresses, service: Service) -> Iterator[W
             # By default, nftables mode has node ports only at the addresses of the Node.
             for address in layout.addresses(plan, number)[:1 if layout.proxy_mode == "nftables" else None]:
                 yield Way("node port", number, plan, address, service.node_port, service.protocol,
-                          CLIENTS if number in serving else (), number in serving)
+                          CLIENTS if number in serving else (), number in serving and not may_bypass)
 
 
 def _of_floating_ips(plan: Addresses, written: Written) -> Iterator[Way]:
