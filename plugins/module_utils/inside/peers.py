@@ -72,7 +72,9 @@ class PeerRoutes:
     def peers(self, pods: PodNetworks) -> Peers:
         """Return the nodes to which the routes into some networks lead."""
         addresses: set[str] = set()
-        hidden, of_calico, unlisted = set(), set(), []
+        hidden: set[str] = set()
+        of_calico: set[str] = set()
+        unlisted: list[Route] = []
         for route in self._routes:
             if not pods.is_for_pods(route):
                 if route.gateway and self._is_beside_own(route):
