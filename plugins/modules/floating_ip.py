@@ -207,6 +207,12 @@ entry_effects:
   type: list
   elements: dict
   version_added: 0.13.0
+exposure_changes:
+  description: The ways in that more or fewer clients outside the cluster reach.
+  returned: in check mode, if a way in changes
+  type: list
+  elements: dict
+  version_added: 0.16.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode

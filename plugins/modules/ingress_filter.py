@@ -114,6 +114,12 @@ ingress_edits:
   returned: by a task of C(ingress_filter) in check mode, if something changes
   type: list
   elements: dict
+exposure_changes:
+  description: The ways in that more or fewer clients outside the cluster reach.
+  returned: in check mode, if a way in changes
+  type: list
+  elements: dict
+  version_added: 0.16.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode

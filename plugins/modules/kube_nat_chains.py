@@ -274,6 +274,12 @@ detected:
   description: Value and source of each option that the module detected because the task did not set it.
   returned: for O(state=present) and O(state=rendered)
   type: dict
+exposure_changes:
+  description: The ways in that more or fewer clients outside the cluster reach.
+  returned: in check mode, if a way in changes
+  type: list
+  elements: dict
+  version_added: 0.16.0
 findings:
   description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
   returned: in check mode
