@@ -16,6 +16,7 @@ from ..diagnosis.check import failure_of
 from ..exposure.model import Row
 from ..exposure.table import Exposure
 from ..exposure.text import address_text, networks_of, port_text
+from ..ingress.options import IngressOptions
 from ..inside.networks import NodeNetworks, PodEvidence
 from ..kube_proxy.arguments import ProxyParams
 from ..netfilter.errors import NetfilterError
@@ -62,9 +63,8 @@ def _inside(node: NodeState, comparisons: Sequence[Comparison], objects: Sequenc
         # The comparison reports an error.
         with suppress(NetfilterError, ValueError):
             detection = comparison.detect(RunContext(comparison.params, comparison.module.tables, node))
-            if found := detection.params.inside:
-                return ClusterAddresses.of(detection.objects or (), detection.params.pod_networks, found).joined(
-                    [of_cni])
+            if isinstance(detection.params, IngressOptions) and detection.params.inside:
+                return detection.params.let_in(detection.objects or ()).joined([of_cni])
     inside = ClusterAddresses.of(objects).joined([of_cni])
     for params in (comparison.params for comparison in comparisons):
         with suppress(ValueError):

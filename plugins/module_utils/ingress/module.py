@@ -12,9 +12,9 @@ from ipaddress import ip_address
 from typing import Any
 
 from ..cluster.input import cluster_objects, node_name_of
-from ..cluster.inside import ClusterAddresses, addresses_of_cni
+from ..cluster.inside import ClusterAddresses
 from ..cluster.own_node import find_own_node
-from ..cluster.pod_sources import PodSources, nat_addresses
+from ..cluster.pod_sources import PodSources
 from ..netfilter.model import FAMILIES, DesiredState
 from ..netfilter.nftables.ingress_rules import POD_LINKS, render_part
 from ..netfilter.nftables.own_table import INGRESS_MODULE
@@ -39,9 +39,7 @@ def _build(options: IngressOptions, objects: Sequence[Any] | None, context: RunC
     warnings: list[str] = []
     entries = read_entries(options.entries or (), warnings)
     objects = cluster_objects(options, objects, warnings) or ()
-    inside = ClusterAddresses.of(objects, options.pod_networks, options.inside).joined(
-        ClusterAddresses(nodes=addresses) for addresses in (addresses_of_cni(objects), nat_addresses(objects),
-                                                            *options.sources))
+    inside = options.let_in(objects)
     families = options.families_on(context.node)
     warnings += _ignored(entries, families)
     warnings += _left_open(entries, families, context.node)

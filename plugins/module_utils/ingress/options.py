@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
-from ..cluster.inside import ClusterAddresses, FoundInside
-from ..cluster.pod_sources import PodSources
+from ..cluster.inside import ClusterAddresses, FoundInside, addresses_of_cni
+from ..cluster.pod_sources import PodSources, nat_addresses
 from ..option_table import option
 from ..reconcile.states import ModuleOptions
 from .entries import IngressEntry
@@ -40,6 +40,12 @@ class IngressOptions(ModuleOptions):
     def with_kept(self, kept: Mapping[str, Any]) -> IngressOptions:
         """Return a copy with what the last run has found to be inside the cluster."""
         return replace(self, inside=FoundInside.from_kept(kept), sources=PodSources.from_kept(kept))
+
+    def let_in(self, objects: Sequence[Any]) -> ClusterAddresses:
+        """Return the addresses that pass all entries."""
+        return ClusterAddresses.of(objects, self.pod_networks, self.inside).joined(
+            ClusterAddresses(nodes=addresses) for addresses in (addresses_of_cni(objects), nat_addresses(objects),
+                                                                *self.sources))
 
 
 class FilterInput(NamedTuple):

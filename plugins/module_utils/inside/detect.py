@@ -40,6 +40,7 @@ from .links import HostShown
 from .networks import POOLS, NodeNetworks, PodEvidence, covers, local_pods
 from .other_nodes import OtherNodes
 from .peers import PodNetworks
+from .programs import read_nat_addresses
 
 _NODE, _POOL = "Node", "IPPool"
 #: The options of either module.
@@ -67,7 +68,8 @@ def shown_by_host(node: NodeState) -> HostShown:
     networks = [network for family in node.families()
                 for of_source in NodeNetworks(node, family, PodEvidence()).by_source({}).values()
                 for network in of_source]
-    return shown_addresses(node)._replace(pods=sorted(networks))
+    shown = shown_addresses(node)
+    return HostShown(sorted(networks), shown.nodes, sorted(read_nat_addresses(node).union(shown.further)))
 
 
 def with_inside(module: str, detection: Detection[_Options], context: RunContext, earlier: EarlierRuns,

@@ -53,6 +53,7 @@ _OF_NODE = (rf"^(?:CILIUM_POST_nat|ANTREA-POSTROUTING) {_MASQUERADES}-s {_VALUE}
 _EXEMPTIONS = (rf"(?:(?<!!) -d| daddr) {_VALUE} .*(?:-j RETURN|-j ACCEPT|\breturn|\baccept)\b",
                rf"^{_MASQUERADES}.*(?:! -d| daddr !=) {_VALUE}")
 _other_nat_rules = re.compile(r"\n-A (?!KUBE-|cali-|PREROUTING |OUTPUT )(.*)").findall
+_nat_addresses = re.compile(r"^(?:-A |nat-)cali-nat-outgoing .*(?:--to-source|snat to) ([0-9.]+)", re.MULTILINE).findall
 
 
 class ShownNetworks(NamedTuple):
@@ -87,6 +88,15 @@ def read_shown(node: NodeState, family: str) -> ShownNetworks:
 def read_pools(node: NodeState, family: str) -> ShownNetworks:
     """Return only the pools of Felix. This reads no rules of iptables."""
     return ShownNetworks(*(_networks(_pools(node, family, ids), family) for ids in (_ALL_POOLS, _MASQUERADED_POOLS)))
+
+
+def read_nat_addresses(node: NodeState) -> set[str]:
+    """Return the ``natOutgoingAddress`` in the rules of Felix. No link needs to have it."""
+    if not node.programs(FELIX_PROGRAMS):
+        return set()
+    table = _table(node, NFT_FAMILIES[IPV4], _FELIX_TABLE)
+    native = [f"{name} {rule}" for name, chain in table.chains.items() for rule in chain.rules] if table else []
+    return {address for text in (*_iptables_texts(node, IPV4), *native) for address in _nat_addresses(text)}
 
 
 def _networks(texts: Iterable[str], family: str) -> list[str]:

@@ -55,6 +55,13 @@ def against_table(rows: Sequence[_Row], seen: Seen) -> list[str]:
     return [*faults, *_of_routed_ways(rows, seen)]
 
 
+def listed_members(rows: Sequence[_Row], sources: Iterable[str]) -> list[str]:
+    """The source addresses of pods are no outside clients."""
+    return [f"the table has the pods' address {address} as a client: {row}" for row, address in product(rows, sources)
+            if any(has_address(network, address) and network.partition("/")[2] in ("", "31", "32", "127", "128")
+                   for network in row["open_to"] or ())]
+
+
 def _of_routed_ways(rows: Sequence[_Row], seen: Seen) -> Iterator[str]:
     for way in (way for way, client in seen if way.kind in _ROUTED_WAYS and client == NEIGHBOUR and seen[way, client]):
         said = [row["open_to"] for row in rows if (row["host"], row["kind"]) == (f"node{way.node}", _ROUTED_ROW)]
