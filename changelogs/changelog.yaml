@@ -386,6 +386,13 @@ releases:
         - 'All (can change rules) - Ingress entries also close IPv6 where ``disable_ipv6``
           is set, because one interface can still have it. Allow your IPv6 clients,
           and write again. ``node_families: [ipv4]`` leaves IPv6 open.'
+        - All (can change rules) - Ingress entries let in all addresses of nodes,
+          the source addresses of pods, and DHCP replies. Write each node once. Until
+          then, its audit fails.
+        - 'All (can change rules) - The subnets of nodes, and pools that can give
+          pods no addresses, no longer count as pods. Add such clients to ``allow``.
+          Connections to them get the egress address, unless an entry has ``address:
+          keep``. Those into a ``from`` around the podCIDRs keep their source.'
         - Change windows - A rollback that would lock Ansible out is refused. If you
           have a console, use the command that it prints.
         - Change windows - After a successful run without changes, a plain ``rollback``
@@ -397,6 +404,12 @@ releases:
           if it was committed.
         - 'Modules - A task fails if it would remove an entry that a role has written.
           Set ``exclusive: false``, or ``refuse: []``.'
+        - 'Modules - An ingress edit is refused if it takes access from an allowed
+          network or a connected client, or if its new entry protects nothing. Accept
+          it, or set ``refuse: []`` in a task. Up to four small networks are added
+          without a question, unless you set ``node_refuse: [losses]``.'
+        - Modules - ``0.0.0.0`` and ``::`` are invalid in ingress entries. Add ``/0``
+          in ``allow``, and leave out such an ``address``.
         - 'Modules - ``refuse: [losses]`` refuses the same losses as a role, and each
           list but ``[]`` refuses a lockout. For the old behaviour, set ``refuse:
           []``.'
@@ -411,6 +424,9 @@ releases:
           pool that covers one. Choose another address, or accept it.
         - Roles - A null or misspelled ``node_ingress`` stops a run. Correct it, or
           write ``[]``.
+        - Roles - A run with ingress entries fails if it cannot know a node, or if
+          a node beyond ``--limit`` would drop a new source address. Put all nodes
+          into the play, or gather their facts before your own task.
         - Roles - Run the role ``node`` once on each node with ingress entries, or
           ``follow`` if ``node_persistence`` is false. Until then, its ports are open
           during each boot.
@@ -427,6 +443,10 @@ releases:
       minor_changes:
         - Diagnosis (audit) - An audit without variables compares each node with what
           it has stored.
+        - Diagnosis (audit) - ``verify`` lists each way into the nodes, and the clients
+          that reach it.
+        - Roles (review) - A review shows the ways in that open or close. An ingress
+          entry can have a ``name``.
         - Roles - The node agent's command ``open-filter`` ends a lockout. The tags
           ``ingress`` and ``egress`` select these entries.
         - Roles - Writes are faster, and have half as many tasks, some with new names.
@@ -453,6 +473,7 @@ releases:
       - 0.16.0.yml
       - boot.yml
       - conductor.yml
+      - exposure.yml
       - follower.yml
       - gate.yml
       - node.yml
