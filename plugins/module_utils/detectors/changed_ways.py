@@ -167,14 +167,19 @@ class WayComparison:
                 way = (earlier if row.way.kind == WayKind.UNUSED else row).way._replace(
                     addresses=intersect(row.way.addresses, earlier.way.addresses),
                     ports=intersect(row.way.ports, earlier.way.ports))
-                yield _Traced(way, self._passing(earlier), self._passing(row), row.pods or earlier.pods,
+                yield _Traced(way, self._passing(earlier, row), self._passing(row, earlier), row.pods or earlier.pods,
                               row.doubt or earlier.doubt)
 
-    def _passing(self, row: Row) -> Ranges | None:
-        """Endpoints come and go, so their lack keeps nobody out. What is unknown keeps nobody out either."""
+    def _passing(self, row: Row, other: Row | None = None) -> Ranges | None:
+        """Endpoints come and go, so their lack keeps nobody out. What is unknown keeps nobody out either.
+
+        A Service without endpoints has no rules for its clients, so it has those of the ``other`` side.
+        """
         if row.way.kind == WayKind.UNUSED:
             return None
-        return union([row.possible if row.open_to is None else row.open_to, row.unserved])
+        of_other = self._passing(other) if other else None
+        unserved = row.unserved if of_other is None else intersect(row.unserved, of_other)
+        return union([row.possible if row.open_to is None else row.open_to, unserved])
 
     def _of_filter(self) -> Iterator[Way]:
         """Yield the destinations at which the three filters differ for clients outside."""

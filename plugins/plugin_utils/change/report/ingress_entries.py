@@ -183,8 +183,15 @@ def _title(address: str, port: str, leads_to: str, family: str = "") -> str:
 
 
 def _counts(row: WayRow) -> str:
-    before, after = ("all" if count is None else f"{count:,}" for count in (row.addresses_before, row.addresses_after))
+    before, after = map(_count, (row.addresses_before, row.addresses_after))
     return f"{before} → {after} {'address' if row.addresses_after == 1 else 'addresses'}"
+
+
+def _count(count: int | None) -> str:
+    """Nobody can read the 25 digits of a network of IPv6."""
+    if count is None:
+        return "all"
+    return f"{count:,}" if count <= 2 ** 32 else f"{count:.1e}"
 
 
 def _lines(row: WayRow, others: Mapping[OpenWay, Sequence[str]]) -> Iterable[EffectLine]:

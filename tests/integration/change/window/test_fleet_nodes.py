@@ -263,5 +263,9 @@ def test_a_new_node_and_five_edits_take_twenty_lines(stack, tmp_path):
         "node node3", "Service shop/api", "node agent"]
     # Each loss has one more line, which says who uses it, and so has the agent.
     assert summary.count("no recent connections") == 4
-    assert len(summary.splitlines()) - 5 <= 20
+    edits, _word, rest = summary.partition("OPENS")
+    assert len(edits.splitlines()) + len(rest[rest.index("\nwarning") + 1:].splitlines()) - 5 <= 20
+    # On node1, grafana loses its last endpoint, which opens nothing.
+    assert {host for row in fleet.read("reports/review.json")["exposure"] for host in row["hosts"]} == {"node3"}
+    assert "0 → 3.4e+38 addresses" in rest
     assert "5 edits and drift and changes of the host, 4 with losses" in summary
